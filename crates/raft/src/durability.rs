@@ -41,6 +41,8 @@ pub(crate) struct Durability {
     persisted: LogIndex,
     in_flight: VecDeque<InFlight>,
     in_flight_bytes: usize,
+    /// When the disk last completed a sync, as far as the caller has reported it.
+    synced_at: Time,
     /// The hard state that is known to be durable.
     durable: HardState,
     withheld: Vec<(WriteSeq, Outgoing)>,
@@ -68,6 +70,7 @@ impl Durability {
             log_in: WriteSeq(0),
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
+            synced_at: Time::ZERO,
             withheld: Vec::new(),
             aba: false,
         }
@@ -179,9 +182,13 @@ impl Durability {
         }
     }
 
-    /// Returns when the oldest write in flight was handed out.
-    pub(crate) fn oldest_in_flight(&self) -> Option<Time> {
-        self.in_flight.front().map(|write| write.since)
+    pub(crate) fn disk_synced(&mut self, at: Time) {
+        self.synced_at = at;
+    }
+
+    /// Returns since when a write has been in flight without any sync completing.
+    pub(crate) fn no_progress_since(&self) -> Option<Time> {
+        self.in_flight.front().map(|write| write.since.max(self.synced_at))
     }
 
     /// Reads the fields that are used even when nothing changes.

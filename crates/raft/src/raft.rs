@@ -482,6 +482,13 @@ impl Raft {
         self.try_commit();
     }
 
+    /// Reports when the disk last completed a sync, for this replica or any other. A write that was queued behind that
+    /// sync shows a busy disk, not a stalled one. Each sync must take all queued writes, so that none waits for more than
+    /// two.
+    pub fn disk_synced(&mut self, at: Time) {
+        self.durability.disk_synced(at);
+    }
+
     /// Answers one of [`Output::log_reads`] with the entries from `read.first` on, or with none if they are
     /// gone.
     pub fn log_read(&mut self, now: Time, read: LogRead, entries: Vec<Entry>) {
@@ -606,10 +613,10 @@ impl Raft {
         (self.patient_until, self.early_retry) = (Time::ZERO, None);
     }
 
-    /// Returns whether this replica's oldest write has been in flight for longer than an election timeout.
+    /// Returns whether the disk has had a write to do, and completed no sync, for longer than an election timeout.
     pub(crate) fn disk_is_stalled(&self) -> bool {
         self.durability
-            .oldest_in_flight()
+            .no_progress_since()
             .is_some_and(|since| self.now.since(since) > self.settings.election_timeout)
     }
 

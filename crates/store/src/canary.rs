@@ -110,6 +110,14 @@ canaries::canaries! {
     AwaitsSyncOfNothing,
     /// Any number of writes go on while earlier ones wait for timestamps.
     BurstGathersAtOracle,
+    /// Any number of writes go on while earlier ones are parked.
+    BurstGathersWhileParked,
+    /// More writes go on between the release of parked ones and their arrival at the log.
+    BurstGathersOnRelease,
+    /// After each sync as many writes go on as usual, however many are still on their way to the log.
+    BacklogIgnored,
+    /// The time that a write is queued behind another sync counts as a stall of the disk.
+    BusyDiskSeemsStalled,
     /// The oracle issues timestamps without confirming its leadership.
     OracleUnconfirmed,
     /// The oracle issues timestamps before a ceiling above them is applied.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use raft::{
     ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotId, SnapshotMeta,
-    Target, WriteSeq,
+    Target, Time, WriteSeq,
 };
 
 use super::KeyOwners;
@@ -31,6 +31,8 @@ pub struct Context<'a, L, E> {
     pub now: Now,
     /// Reads the logs.
     pub log: &'a L,
+    /// When the logs last completed a sync.
+    pub synced_at: Time,
     /// Stores the data.
     pub engine: &'a E,
     /// Limits and intervals.

@@ -85,6 +85,7 @@ pub(crate) struct Standing {
     pub(crate) is_merging: bool,
     pub(crate) has_open_install: bool,
     pub(crate) lease_bytes: usize,
+    pub(crate) waiting_bytes: usize,
 }
 
 impl Replica {
@@ -111,6 +112,7 @@ impl Replica {
             is_merging: self.state.merging().is_some(),
             has_open_install: self.group.raft().is_installing(),
             lease_bytes: self.state.lease_bytes(),
+            waiting_bytes: self.waiting_bytes(),
             is_leaderless: self.group.leader().is_none() && votes(),
         }
     }

@@ -49,7 +49,7 @@ impl Replica {
             self.nudge_leader(context);
         }
         if due <= now && !self.quiescence.is_quiescent() {
-            self.group.tick(now, due);
+            self.group.tick(now, due, context.synced_at);
         }
         self.follow_role(context, out);
         let term = self.leadership.as_ref().map(|leadership| leadership.term);

@@ -224,13 +224,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Reports that the log batches up to `seq` are durable.
     pub fn log_persisted(&mut self, now: Now, seq: BatchSeq) {
         self.advance(now);
-        self.throttle.log_synced();
-        for (range, write) in self.disk.log_persisted(seq) {
+        for (range, write) in self.disk.log_persisted(now.time, seq) {
             self.with(now, range, |replica, _, _| replica.log_persisted(now, write));
         }
         self.replicas.log_persisted(seq, self.membership.node(), &mut self.outbox.snapshots);
         let admitted = self.join_persisted(now, seq);
         self.fail(admitted);
+        // This includes the entries of other leaders, which no throttle on this node holds back.
+        let backlog = self.disk.unpersisted_bytes() + self.replicas.waiting_bytes();
+        self.throttle.log_synced(backlog, &self.settings);
         // The log may be idle until these arrive.
         self.route_delayed(now);
     }

@@ -178,6 +178,7 @@ impl<L, E> Store<L, E> {
             &Context {
                 now,
                 log,
+                synced_at: disk.synced_at(),
                 engine,
                 settings,
                 peers,
@@ -201,6 +202,7 @@ impl<L, E> Store<L, E> {
         Context {
             now,
             log,
+            synced_at: disk.synced_at(),
             engine,
             settings,
             peers,

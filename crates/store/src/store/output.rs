@@ -194,10 +194,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.scheduler.add_sweeps(sweeps, applied_effort, &self.settings);
         self.membership.record_first_voters(&mut items);
         let log = self.disk.submit(writes, items);
-        // Writes that are refused or change nothing lead to no sync. Those that wait for timestamps still will.
-        let is_coming = self.oracle.is_awaited() && !planted(Canary::BurstGathersAtOracle);
-        if self.disk.unpersisted_bytes() == 0 && !is_coming && !planted(Canary::AwaitsSyncOfNothing) {
-            self.throttle.log_synced();
+        // The writes that wait in a replica are only counted once it has been served.
+        let is_counted = !self.scheduler.has_work() || planted(Canary::BurstGathersOnRelease);
+        if self.disk.unpersisted_bytes() == 0 && is_counted && !planted(Canary::AwaitsSyncOfNothing) {
+            self.throttle.log_idle(self.replicas.waiting_bytes(), &self.settings);
         }
         let flush = self.disk.begin_flush(now.time, &self.settings, self.peers.spare_bytes() == 0);
         if flush {

@@ -6,10 +6,11 @@ use std::time::Duration;
 use raft::RangeId;
 use store::canary::Canary;
 use store::command::request::{Consistency, Request, RequestError, Token};
-use store::replica::Settings;
+use store::replica::{ReplicaStatus, Settings};
 use store::store::AdminRequest;
 
 use crate::cluster::node::id;
+use crate::cluster::ranges::split;
 use crate::cluster::world::World;
 use crate::cluster::{catches, get, put, value, written};
 
@@ -25,6 +26,10 @@ fn cluster_with(change: impl Fn(&mut Settings)) -> (World, usize) {
     world.settle();
     let leader = world.leader().unwrap();
     (world, leader)
+}
+
+fn user_range(world: &World, at: usize, range: RangeId) -> ReplicaStatus {
+    world.nodes[at].store.as_ref().unwrap().replica_status(world.now(at), range).unwrap()
 }
 
 fn congest(world: &mut World, at: usize, percent: u32) {
@@ -197,18 +202,82 @@ fn a_burst_does_not_gather_while_it_waits_for_the_oracle() {
         let (mut world, range) = (World::split_with(["m"], three_writes_per_sync), RangeId(2));
         let oracle = world.leader().unwrap();
         let leader = (oracle + 1) % 3;
-        let raft = |world: &mut World| {
-            world.call(leader, |store, now| store.replica_status(now, range)).flatten().unwrap().raft
-        };
         world.routed(put("k", "1")).unwrap();
         world.admin(oracle, AdminRequest::Transfer { range, to: id(leader) });
         world.pass_millis(100);
         world.answer(leader, put("k", "2")).unwrap();
         world.distances.insert((leader, oracle), 20_000);
-        let before = raft(&mut world).last.index;
+        let before = user_range(&world, leader, range).raft.last.index;
         stall_and_burst(&mut world, leader);
         world.pass_millis(100);
-        assert_eq!(raft(&mut world).last.index.0 - before.0, 3);
+        assert_eq!(user_range(&world, leader, range).raft.last.index.0 - before.0, 3);
+    });
+}
+
+/// Begins a split of the lower range that takes 40 ms. Returns its leader, whose log is idle.
+fn slow_split(world: &mut World) -> usize {
+    let leader = world.leader().unwrap();
+    world.answer(leader, put("k", "1")).unwrap();
+    world.settle();
+    let last = |world: &World| user_range(world, leader, RangeId(2)).raft.last.index;
+    let before = last(world);
+    world.distances.extend([1, 2].map(|next| ((leader, (leader + next) % 3), 20_000)));
+    world.request(leader, split("l"));
+    world.until("a durable split", |world| last(world) > before && world.nodes[leader].begun.is_empty());
+    leader
+}
+
+#[test]
+fn a_burst_does_not_gather_while_it_is_parked() {
+    for canary in [Canary::BurstGathersWhileParked, Canary::BurstGathersOnRelease] {
+        catches(canary, || {
+            let mut world = World::split_with(["m"], three_writes_per_sync);
+            let leader = slow_split(&mut world);
+            let last = |world: &World| user_range(world, leader, RangeId(2)).raft.last.index.0;
+            let before = last(&world);
+            stall_and_burst(&mut world, leader);
+            assert!(world.counts()[leader].waiting_bytes >= 3_000);
+            world.pass_millis(100);
+            assert_eq!((last(&world) - before, world.counts()[leader].waiting_bytes), (3, 0));
+        });
+    }
+}
+
+#[test]
+fn a_parked_write_and_refused_ones_hold_up_no_others() {
+    catches(Canary::AwaitsSyncOfNothing, || {
+        let mut world = World::split_with(["m"], three_writes_per_sync);
+        let first = world.leader().unwrap();
+        let other = id((first + 1) % 3);
+        world.routed(put("z", "1")).unwrap();
+        world.admin(first, AdminRequest::Transfer { range: RangeId(3), to: other });
+        world.pass_millis(100);
+        let leader = slow_split(&mut world);
+        world.request(leader, put("k", "2"));
+        for _ in 0..5 {
+            let refused = world.answer(leader, put("z", &"v".repeat(1_000)));
+            assert_eq!(refused, Err(RequestError::NotLeader { leader: Some(other) }));
+        }
+        assert!(world.counts()[leader].waiting_bytes > 0, "the refusals have waited for the split");
+    });
+}
+
+#[test]
+fn fewer_writes_pass_while_the_log_has_a_backlog() {
+    catches(Canary::BacklogIgnored, || {
+        let (mut world, leader) = cluster_with(three_writes_per_sync);
+        world.pass_millis(100);
+        let last = |world: &World| world.status(leader).unwrap().raft.last.index.0;
+        let mut before = last(&world);
+        stall_and_burst(&mut world, leader);
+        // Each sync takes only one write.
+        let passed = [(); 3].map(|()| {
+            world.pass_millis(5);
+            let count = last(&world) - std::mem::replace(&mut before, last(&world));
+            world.sync(leader, 1);
+            count
+        });
+        assert_eq!(passed, [3, 3, 1]);
     });
 }
 
@@ -239,5 +308,29 @@ fn refused_writes_hold_up_no_others() {
             assert_eq!(refused, Err(RequestError::NotLeader { leader: Some(id(leader)) }));
         }
         assert!(world.time.since(begun) < Duration::from_millis(10));
+    });
+}
+
+#[test]
+fn a_leader_steps_down_if_one_sync_takes_too_long_but_not_if_two_together_do() {
+    catches(Canary::BusyDiskSeemsStalled, || {
+        let (mut world, range) = (World::split_with(["m"], |_| {}), RangeId(2));
+        let leader = world.leader().unwrap();
+        let stalls = |world: &World| user_range(world, leader, range).counters.disk_stalls;
+        world.answer(leader, put("a", "1")).unwrap();
+        world.answer(leader, put("z", "1")).unwrap();
+
+        // The first sync holds nothing of this range.
+        world.stalled.insert(leader);
+        world.request(leader, put("z", "2"));
+        world.pass_millis(10);
+        let first = world.nodes[leader].begun.len();
+        world.request(leader, put("a", "2"));
+        world.pass_millis(160);
+        world.sync(leader, first);
+        world.pass_millis(190);
+        assert_eq!(stalls(&world), 0);
+        world.pass_millis(40);
+        assert_eq!(stalls(&world), 1);
     });
 }

@@ -305,6 +305,8 @@ fn writes_wait_through_a_transfer_instead_of_backing_off() {
 #[test]
 fn a_stalled_transfer_holds_up_a_bounded_amount_of_writes_and_no_reads() {
     let mut world = World::new(5, 3);
+    // Otherwise the throttle would hold back most of the writes.
+    world.restart_with(|settings| settings.sync_bytes = usize::MAX);
     world.bootstrap(3);
     world.done(put("k", "1"));
     world.settle();

@@ -238,13 +238,19 @@ impl World {
 
     /// Completes some of the pending log writes.
     fn disk(&mut self, at: usize) {
-        let node = &mut self.nodes[at];
-        if !node.begun.is_empty() && !self.stalled.contains(&at) && !self.random.one_in(3) {
-            let writes = 1 + self.random.below(node.begun.len());
-            node.log.complete(writes).unwrap();
-            let done = node.begun.drain(..writes).next_back().unwrap();
-            self.call(at, |store, now| store.log_persisted(now, done));
+        let begun = self.nodes[at].begun.len();
+        if begun > 0 && !self.stalled.contains(&at) && !self.random.one_in(3) {
+            let writes = 1 + self.random.below(begun);
+            self.sync(at, writes);
         }
+    }
+
+    /// Completes this many of the pending log writes.
+    pub fn sync(&mut self, at: usize, writes: usize) {
+        let node = &mut self.nodes[at];
+        node.log.complete(writes).unwrap();
+        let done = node.begun.drain(..writes).next_back().unwrap();
+        self.call(at, |store, now| store.log_persisted(now, done));
     }
 
     /// Lets the snapshot worker work, and delivers some of the messages between it and the store.

@@ -14,6 +14,7 @@ use raft::{
     RoleKind, SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
 };
 
+use crate::canary::{Canary, planted};
 use crate::command::request::Token;
 
 /// Writes are stuck if nothing is committed for `1 / STUCK` of an election timeout.
@@ -161,9 +162,12 @@ impl RaftGroup {
         self.changing().step(now, header, message);
     }
 
-    /// Fires the timers that were `due`.
-    pub(in crate::replica) fn tick(&mut self, now: Time, due: Time) {
+    /// Fires the timers that were `due`. The node's log last completed a sync at `synced_at`.
+    pub(in crate::replica) fn tick(&mut self, now: Time, due: Time, synced_at: Time) {
         let raft = self.changing();
+        if !planted(Canary::BusyDiskSeemsStalled) {
+            raft.disk_synced(synced_at);
+        }
         if now.since(due) > LATE {
             raft.slept(now);
         }

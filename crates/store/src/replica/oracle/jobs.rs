@@ -36,17 +36,23 @@ impl Job {
     fn is_split(&self) -> bool {
         matches!(self, Job::Call(Call { request: Request::Split { .. }, .. }))
     }
+
+    fn size(&self) -> usize {
+        if let Job::Call(call) = self { call.request.size() } else { 0 }
+    }
 }
 
 /// The jobs of one leadership.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Jobs {
     /// Waiting for the next timestamp request.
-    pub(super) queued: Vec<Job>,
+    queued: Vec<Job>,
     /// Waiting for a block of timestamps, the oldest request first.
     asked: VecDeque<Asked>,
     /// The number of the first request of this leadership.
     pub(super) first_request: Option<u64>,
+    /// The size of the requests among the jobs.
+    bytes: usize,
     has_split: bool,
     granted: Option<Timestamp>,
 }
@@ -105,6 +111,10 @@ impl Jobs {
         self.queued.is_empty() && self.asked.is_empty()
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(super) fn has_split(&self) -> bool {
         self.has_split
     }
@@ -133,8 +143,16 @@ impl Jobs {
     /// Queues a job for the next timestamp request. Returns whether it is the first.
     fn push(&mut self, job: Job) -> bool {
         self.has_split |= job.is_split();
+        self.bytes += job.size();
         self.queued.push(job);
         self.queued.len() == 1
+    }
+
+    /// Removes at most `most` jobs that have not asked for a timestamp yet, and are `wanted`.
+    pub(super) fn take_queued(&mut self, most: usize, wanted: impl Fn(&Job) -> bool) -> Vec<Job> {
+        let jobs: Vec<_> = self.queued.extract_if(.., |job| wanted(job)).take(most).collect();
+        self.bytes -= jobs.iter().map(Job::size).sum::<usize>();
+        jobs
     }
 
     fn ask(&mut self, request: &mut TimestampRequest) {
@@ -171,6 +189,7 @@ impl Jobs {
             self.has_split =
                 self.asked.iter().flat_map(|asked| &asked.jobs).chain(&self.queued).any(Job::is_split);
         }
+        self.bytes -= jobs.iter().map(Job::size).sum::<usize>();
         (jobs, gets)
     }
 

@@ -76,6 +76,11 @@ impl Timestamps {
         self.jobs().is_none_or(Jobs::is_empty)
     }
 
+    /// Returns the size of the requests that wait for a timestamp.
+    pub(super) fn waiting_bytes(&self) -> usize {
+        self.jobs().map_or(0, Jobs::bytes)
+    }
+
     /// Returns whether a split waits for a timestamp.
     pub(super) fn has_split(&self) -> bool {
         self.jobs().is_some_and(Jobs::has_split)

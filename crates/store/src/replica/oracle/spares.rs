@@ -52,8 +52,8 @@ impl Replica {
         if !is_in_office && !planted(Canary::SpareBeforeOffice) {
             return Ok(());
         }
-        let early = jobs.queued.extract_if(.., |job| job.may_be_early(&self.state, system.state()));
-        for job in early.take(spares.left as usize).collect::<Vec<_>>() {
+        for job in jobs.take_queued(spares.left as usize, |job| job.may_be_early(&self.state, system.state()))
+        {
             let own = spares.next;
             (spares.next.timestamp, spares.left) = (own.timestamp.next(), spares.left - 1);
             self.do_job(context, job, own, out)?;

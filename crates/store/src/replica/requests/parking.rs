@@ -62,6 +62,13 @@ impl Parking {
 }
 
 impl Replica {
+    /// Returns the size of the requests that are parked or wait for a timestamp. They may all reach the log at once.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        let parked = if planted(Canary::BurstGathersWhileParked) { 0 } else { self.pending.parking.bytes };
+        let leadership = self.leadership.as_ref().filter(|_| !planted(Canary::BurstGathersAtOracle));
+        parked + leadership.map_or(0, |leadership| leadership.timestamps.waiting_bytes())
+    }
+
     /// Returns whether it is about to change who serves the keys of this range, or how.
     pub(in crate::replica) fn is_unsettled(&self) -> bool {
         self.is_reshaping()

@@ -14,12 +14,13 @@ pub(crate) struct Disk<L, E> {
     log: L,
     engine: E,
     writes: LogWrites,
+    synced_at: Time,
     flushing: Flushing,
 }
 
 impl<L, E> Disk<L, E> {
     pub(crate) fn new(log: L, engine: E, now: Time) -> Self {
-        Self { log, engine, writes: LogWrites::new(), flushing: Flushing::new(now) }
+        Self { log, engine, writes: LogWrites::new(), synced_at: Time::ZERO, flushing: Flushing::new(now) }
     }
 
     pub(crate) fn log(&self) -> &L {
@@ -50,8 +51,14 @@ impl<L, E> Disk<L, E> {
     }
 
     /// Returns the writes that are complete now that the batches up to `seq` are durable.
-    pub(crate) fn log_persisted(&mut self, seq: BatchSeq) -> Vec<(RangeId, WriteSeq)> {
+    pub(crate) fn log_persisted(&mut self, now: Time, seq: BatchSeq) -> Vec<(RangeId, WriteSeq)> {
+        self.synced_at = now;
         self.writes.completed(seq)
+    }
+
+    /// Returns when the log last completed a sync.
+    pub(crate) fn synced_at(&self) -> Time {
+        self.synced_at
     }
 
     /// Counts what was applied to the engine.

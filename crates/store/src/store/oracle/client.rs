@@ -109,11 +109,6 @@ impl OracleClient {
         fits
     }
 
-    /// Returns whether a range waits for timestamps.
-    pub(crate) fn is_awaited(&self) -> bool {
-        !self.waiting.is_empty() || self.in_flight.iter().any(|request| !request.ranges.is_empty())
-    }
-
     /// Returns when the next request is due. None overlaps with one for a split, because it would waste a range id.
     pub(crate) fn request_due(&self) -> Option<Time> {
         if self.waiting.is_empty() && self.begins.is_empty() && !self.stock.is_wanted() {

@@ -23,6 +23,8 @@ pub struct RangeCounts {
     pub behind: usize,
     /// The memory that the leases of the replicas take.
     pub lease_bytes: usize,
+    /// The size of their requests that are parked or wait for a timestamp.
+    pub waiting_bytes: usize,
 }
 
 impl RangeCounts {
@@ -35,11 +37,13 @@ impl RangeCounts {
     pub(super) fn add(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count += 1);
         self.lease_bytes += standing.lease_bytes;
+        self.waiting_bytes += standing.waiting_bytes;
     }
 
     pub(super) fn subtract(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count -= 1);
         self.lease_bytes -= standing.lease_bytes;
+        self.waiting_bytes -= standing.waiting_bytes;
     }
 
     /// Returns the counts that include a range.

@@ -109,6 +109,11 @@ impl Replicas {
         (self.counts.replicas, self.counts.busy, self.counts.lease_bytes)
     }
 
+    /// Returns the size of all requests that are parked or wait for a timestamp.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        self.counts.waiting_bytes + self.first().map_or(0, Replica::waiting_bytes)
+    }
+
     pub(crate) fn counts(&self) -> RangeCounts {
         let Some(system) = self.system() else {
             return RangeCounts { total: 1, replicas: 1, ..RangeCounts::default() };

@@ -16,6 +16,8 @@ const LONGEST_DELAY: Duration = Duration::from_millis(800);
 const FLUSH_PATIENCE: u32 = 3;
 /// The same for a sync of the log. By then a leader with a hung disk has stepped down, and redirects the write.
 const SYNC_PATIENCE: u32 = 2;
+/// However long the backlog of the log is, one part in so many of the usual writes passes per sync.
+const LEAST_PART: usize = 8;
 /// When a refused client may try again, in milliseconds.
 const RETRY_MILLIS: u64 = 200;
 /// The congestion from which writes are refused.
@@ -30,7 +32,7 @@ pub(crate) struct Throttle {
     congestion_percent: u32,
     /// Whether the engine has only enough memory left for the writes in progress.
     are_flushes_behind: bool,
-    /// The size of the writes that have passed since the last sync of the log.
+    /// The size of the writes that have passed since the last sync of the log, plus the excess of the backlog then.
     passed_bytes: usize,
     /// If that is enough for one sync: until when the next writes wait for it.
     awaits_sync_until: Option<Time>,
@@ -56,9 +58,21 @@ impl Throttle {
         }
     }
 
-    /// Notes that the log has completed a sync, or has nothing to write.
-    pub(crate) fn log_synced(&mut self) {
-        (self.passed_bytes, self.awaits_sync_until) = (0, None);
+    /// Notes that the log has completed a sync, while `backlog` bytes are still on their way to it. What exceeds one
+    /// sync's worth counts against the writes that may pass next.
+    pub(crate) fn log_synced(&mut self, backlog: usize, settings: &Settings) {
+        let usual = settings.sync_bytes;
+        let excess = if planted(Canary::BacklogIgnored) { 0 } else { backlog.saturating_sub(usual) };
+        (self.passed_bytes, self.awaits_sync_until) = (excess.min(usual - usual / LEAST_PART), None);
+    }
+
+    /// Notes that the log has nothing to write. Of the writes that have passed, only the `waiting` bytes can still reach
+    /// it. The others were refused or changed nothing, and lead to no sync.
+    pub(crate) fn log_idle(&mut self, waiting: usize, settings: &Settings) {
+        self.passed_bytes = self.passed_bytes.min(waiting);
+        if self.passed_bytes < settings.sync_bytes {
+            self.awaits_sync_until = None;
+        }
     }
 
     /// Returns whether writes have to go through [`Throttle::delay`].
