@@ -114,6 +114,10 @@ canaries::canaries! {
     BurstGathersWhileParked,
     /// More writes go on between the release of parked ones and their arrival at the log.
     BurstGathersOnRelease,
+    /// Writes wait for a sync of an idle log as long as a range has other work.
+    ReadsHoldUpWrites,
+    /// A write waits for any number of syncs.
+    WaitsForSyncsForever,
     /// After each sync as many writes go on as usual, however many are still on their way to the log.
     BacklogIgnored,
     /// The time that a write is queued behind another sync counts as a stall of the disk.

@@ -47,6 +47,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub fn poll_output(&mut self, now: Now, workers: &mut dyn Workers<L, E>) -> Option<Output> {
         // Steps that have just arrived join the next request to the oracle.
         self.route_returned(now);
+        self.throttle.set_has_uncounted(false);
         // The user ranges depend on the first range, and on the timestamps that it hands out.
         self.serve_first(now);
         if self.replicas.is_split() && self.fault.is_none() {
@@ -194,9 +195,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.scheduler.add_sweeps(sweeps, applied_effort, &self.settings);
         self.membership.record_first_voters(&mut items);
         let log = self.disk.submit(writes, items);
-        // The writes that wait in a replica are only counted once it has been served.
-        let is_counted = !self.scheduler.has_work() || planted(Canary::BurstGathersOnRelease);
-        if self.disk.unpersisted_bytes() == 0 && is_counted && !planted(Canary::AwaitsSyncOfNothing) {
+        let keeps_waiting = planted(Canary::AwaitsSyncOfNothing)
+            || planted(Canary::ReadsHoldUpWrites) && self.scheduler.has_work();
+        if self.disk.unpersisted_bytes() == 0 && !keeps_waiting {
             self.throttle.log_idle(self.replicas.waiting_bytes(), &self.settings);
         }
         let flush = self.disk.begin_flush(now.time, &self.settings, self.peers.spare_bytes() == 0);

@@ -312,6 +312,44 @@ fn refused_writes_hold_up_no_others() {
 }
 
 #[test]
+fn refused_writes_hold_up_no_others_beside_a_queue_of_reads() {
+    catches(Canary::ReadsHoldUpWrites, || {
+        let (mut world, leader) = cluster_with(|settings| settings.sync_bytes = 1);
+        let follower = (leader + 1) % 3;
+        let at = written(world.done(put("k", &"v".repeat(1_000))));
+        world.pass_millis(500);
+        // An output has room for one of these values.
+        world.slow.insert(follower, world.time);
+        let reads = [(); 100].map(|()| world.request(follower, get("k", Consistency::Snapshot(at))));
+        let begun = world.time;
+        for _ in 0..2 {
+            let refused = world.answer(follower, put("k", "2"));
+            assert_eq!(refused, Err(RequestError::NotLeader { leader: Some(id(leader)) }));
+        }
+        assert!(world.time.since(begun) < Duration::from_millis(50));
+        assert!(world.reply(reads[99]).is_none());
+    });
+}
+
+#[test]
+fn a_write_that_waits_for_too_many_syncs_is_refused() {
+    catches(Canary::WaitsForSyncsForever, || {
+        let (mut world, leader) = cluster_with(three_writes_per_sync);
+        world.pass_millis(100);
+        let last = stall_and_burst(&mut world, leader)[9];
+        for _ in 0..3 {
+            world.pass_millis(160);
+            world.sync(leader, 1);
+        }
+        world.pass_millis(110);
+        assert!(world.reply(last).is_none());
+        world.pass_millis(20);
+        let reply = world.reply(last);
+        assert!(matches!(reply, Some(Err(RequestError::Busy { .. }))), "{reply:?}");
+    });
+}
+
+#[test]
 fn a_leader_steps_down_if_one_sync_takes_too_long_but_not_if_two_together_do() {
     catches(Canary::BusyDiskSeemsStalled, || {
         let (mut world, range) = (World::split_with(["m"], |_| {}), RangeId(2));

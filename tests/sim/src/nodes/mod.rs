@@ -94,6 +94,8 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::BurstGathersAtOracle,
     Canary::BurstGathersWhileParked,
     Canary::BurstGathersOnRelease,
+    Canary::ReadsHoldUpWrites,
+    Canary::WaitsForSyncsForever,
     Canary::BacklogIgnored,
     Canary::BusyDiskSeemsStalled,
     Canary::DropsBeforeMergeFlushed,

@@ -123,6 +123,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             let what = "too many requests for this range are in progress";
             return self.outbox.refuse(token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
         }
+        if may_be_delayed(&call.request) {
+            self.throttle.set_has_uncounted(true);
+        }
         match self.with(now, range, |replica, context, out| replica.request(context, call, out)) {
             Some(result) => self.fail(result),
             None => self.outbox.refuse(token, RequestError::NotLeader { leader: None }),

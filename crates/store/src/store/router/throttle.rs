@@ -12,9 +12,9 @@ use crate::replica::Settings;
 
 /// The delay of a write just before writes are refused.
 const LONGEST_DELAY: Duration = Duration::from_millis(800);
-/// A write waits for flushes for at most this many election timeouts.
-const FLUSH_PATIENCE: u32 = 3;
-/// The same for a sync of the log. By then a leader with a hung disk has stepped down, and redirects the write.
+/// A write waits for flushes and syncs for at most this many election timeouts.
+const PATIENCE: u32 = 3;
+/// The same for a single sync. By then a leader with a hung disk has stepped down, and redirects the write.
 const SYNC_PATIENCE: u32 = 2;
 /// However long the backlog of the log is, one part in so many of the usual writes passes per sync.
 const LEAST_PART: usize = 8;
@@ -36,6 +36,8 @@ pub(crate) struct Throttle {
     passed_bytes: usize,
     /// If that is enough for one sync: until when the next writes wait for it.
     awaits_sync_until: Option<Time>,
+    /// Whether a replica has got a write since the replicas were last served. Only serving counts the waiting ones.
+    has_uncounted: bool,
     /// In the order of their arrival, each with the end of its delay.
     delayed: VecDeque<(Time, Call)>,
     bytes: usize,
@@ -58,6 +60,10 @@ impl Throttle {
         }
     }
 
+    pub(crate) fn set_has_uncounted(&mut self, has_uncounted: bool) {
+        self.has_uncounted = has_uncounted && !planted(Canary::BurstGathersOnRelease);
+    }
+
     /// Notes that the log has completed a sync, while `backlog` bytes are still on their way to it. What exceeds one
     /// sync's worth counts against the writes that may pass next.
     pub(crate) fn log_synced(&mut self, backlog: usize, settings: &Settings) {
@@ -69,6 +75,9 @@ impl Throttle {
     /// Notes that the log has nothing to write. Of the writes that have passed, only the `waiting` bytes can still reach
     /// it. The others were refused or changed nothing, and lead to no sync.
     pub(crate) fn log_idle(&mut self, waiting: usize, settings: &Settings) {
+        if self.has_uncounted {
+            return;
+        }
         self.passed_bytes = self.passed_bytes.min(waiting);
         if self.passed_bytes < settings.sync_bytes {
             self.awaits_sync_until = None;
@@ -112,14 +121,15 @@ impl Throttle {
     /// Returns when the next write goes on, or is refused.
     pub(crate) fn due(&self, settings: &Settings) -> Option<Time> {
         let &(due, _) = self.delayed.front()?;
-        if !self.are_flushes_behind {
-            return Some(self.awaits_sync_until.map_or(due, |until| until.max(due)));
+        let last = due + settings.raft.election_timeout * PATIENCE;
+        if self.are_flushes_behind {
+            return (!planted(Canary::WaitsForFlushesForever)).then_some(last);
         }
-        (!planted(Canary::WaitsForFlushesForever))
-            .then(|| due + settings.raft.election_timeout * FLUSH_PATIENCE)
+        let next = self.awaits_sync_until.map_or(due, |until| until.max(due));
+        Some(if planted(Canary::WaitsForSyncsForever) { next } else { next.min(last) })
     }
 
-    /// Returns the next write whose delay is over, or the refusal of one that has waited for flushes in vain.
+    /// Returns the next write whose delay is over, or the refusal of one that has waited for the disk in vain.
     pub(super) fn pop(
         &mut self,
         now: Time,
@@ -128,7 +138,7 @@ impl Throttle {
         self.due(settings).filter(|due| *due <= now)?;
         let (_, call) = self.delayed.pop_front()?;
         self.bytes -= call.request.size();
-        if self.are_flushes_behind {
+        if self.are_flushes_behind || self.awaits_sync_until.is_some_and(|until| now < until) {
             return Some(Err((call.token, self.refusal())));
         }
         self.pass(now, &call, settings);
