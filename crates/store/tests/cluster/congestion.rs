@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft::RangeId;
 use store::canary::Canary;
 use store::command::request::{Consistency, Request, RequestError, Token};
-use store::replica::{ReplicaStatus, Settings};
+use store::replica::Settings;
 use store::store::AdminRequest;
 
 use crate::cluster::node::id;
@@ -26,10 +26,6 @@ fn cluster_with(change: impl Fn(&mut Settings)) -> (World, usize) {
     world.settle();
     let leader = world.leader().unwrap();
     (world, leader)
-}
-
-fn user_range(world: &World, at: usize, range: RangeId) -> ReplicaStatus {
-    world.nodes[at].store.as_ref().unwrap().replica_status(world.now(at), range).unwrap()
 }
 
 fn congest(world: &mut World, at: usize, percent: u32) {
@@ -207,10 +203,10 @@ fn a_burst_does_not_gather_while_it_waits_for_the_oracle() {
         world.pass_millis(100);
         world.answer(leader, put("k", "2")).unwrap();
         world.distances.insert((leader, oracle), 20_000);
-        let before = user_range(&world, leader, range).raft.last.index;
+        let before = world.replica_status(leader, range).unwrap().raft.last.index;
         stall_and_burst(&mut world, leader);
         world.pass_millis(100);
-        assert_eq!(user_range(&world, leader, range).raft.last.index.0 - before.0, 3);
+        assert_eq!(world.replica_status(leader, range).unwrap().raft.last.index.0 - before.0, 3);
     });
 }
 
@@ -219,7 +215,7 @@ fn slow_split(world: &mut World) -> usize {
     let leader = world.leader().unwrap();
     world.answer(leader, put("k", "1")).unwrap();
     world.settle();
-    let last = |world: &World| user_range(world, leader, RangeId(2)).raft.last.index;
+    let last = |world: &World| world.replica_status(leader, RangeId(2)).unwrap().raft.last.index;
     let before = last(world);
     world.distances.extend([1, 2].map(|next| ((leader, (leader + next) % 3), 20_000)));
     world.request(leader, split("l"));
@@ -233,7 +229,7 @@ fn a_burst_does_not_gather_while_it_is_parked() {
         catches(canary, || {
             let mut world = World::split_with(["m"], three_writes_per_sync);
             let leader = slow_split(&mut world);
-            let last = |world: &World| user_range(world, leader, RangeId(2)).raft.last.index.0;
+            let last = |world: &World| world.replica_status(leader, RangeId(2)).unwrap().raft.last.index.0;
             let before = last(&world);
             stall_and_burst(&mut world, leader);
             assert!(world.counts()[leader].waiting_bytes >= 3_000);
@@ -354,7 +350,7 @@ fn a_leader_steps_down_if_one_sync_takes_too_long_but_not_if_two_together_do() {
     catches(Canary::BusyDiskSeemsStalled, || {
         let (mut world, range) = (World::split_with(["m"], |_| {}), RangeId(2));
         let leader = world.leader().unwrap();
-        let stalls = |world: &World| user_range(world, leader, range).counters.disk_stalls;
+        let stalls = |world: &World| world.replica_status(leader, range).unwrap().counters.disk_stalls;
         world.answer(leader, put("a", "1")).unwrap();
         world.answer(leader, put("z", "1")).unwrap();
 

@@ -163,7 +163,11 @@ impl World {
     }
 
     pub fn status(&self, at: usize) -> Option<ReplicaStatus> {
-        self.nodes[at].store.as_ref()?.replica_status(self.now(at), FIRST_RANGE)
+        self.replica_status(at, FIRST_RANGE)
+    }
+
+    pub fn replica_status(&self, at: usize, range: RangeId) -> Option<ReplicaStatus> {
+        self.nodes[at].store.as_ref()?.replica_status(self.now(at), range)
     }
 
     pub fn leader(&self) -> Option<usize> {
