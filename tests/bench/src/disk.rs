@@ -1,7 +1,7 @@
-//! The size of folders, and the speed and the writes of their disk.
+//! The size and the cached pages of folders, and the speed and the writes of their disk.
 
 use std::collections::BTreeSet;
-use std::fs::{File, metadata, read_dir, read_to_string, remove_file};
+use std::fs::{File, metadata, read_to_string, remove_file};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,8 @@ use std::time::Instant;
 
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
-use rustix::fs::{major, minor};
+use rustix::fs::{Advice, fadvise, major, minor};
+use walkdir::{DirEntry, WalkDir};
 
 use crate::error::BenchError;
 
@@ -21,19 +22,25 @@ const BLOCK: u64 = 512;
 #[must_use]
 pub fn used(folder: &Path) -> u64 {
     let (mut bytes, mut linked) = (0, BTreeSet::new());
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        // Files may disappear at any time.
-        for entry in read_dir(folder).into_iter().flatten().flatten() {
-            let Ok(file) = entry.metadata() else { continue };
-            if file.is_dir() {
-                folders.push(entry.path());
-            } else if file.nlink() <= 1 || linked.insert((file.dev(), file.ino())) {
-                bytes += file.blocks() * BLOCK;
-            }
+    for file in files(folder).filter_map(|entry| entry.metadata().ok()) {
+        if file.nlink() <= 1 || linked.insert((file.dev(), file.ino())) {
+            bytes += file.blocks() * BLOCK;
         }
     }
     bytes
+}
+
+/// Makes the kernel drop what it has cached of the files in `folder` and its subfolders.
+pub fn evict(folder: &Path) {
+    for file in files(folder).filter_map(|entry| File::open(entry.path()).ok()) {
+        // It is only advice.
+        let _ = fadvise(file, 0, None, Advice::DontNeed);
+    }
+}
+
+/// Files may disappear at any time, so errors are skipped.
+fn files(folder: &Path) -> impl Iterator<Item = DirEntry> {
+    WalkDir::new(folder).into_iter().flatten().filter(|entry| entry.file_type().is_file())
 }
 
 /// Returns how many bytes the device of `folder` has written, for all processes. `None` if it has no device of its own.
@@ -107,6 +114,6 @@ mod tests {
     fn measuring_the_speed_leaves_no_file() {
         let folder = tempfile::tempdir().unwrap();
         assert!(write(folder.path().join("file"), 4 * PIECE).unwrap() > 0.0);
-        assert_eq!(read_dir(folder.path()).unwrap().count(), 0);
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
     }
 }

@@ -7,6 +7,7 @@ mod bed;
 mod catch_up;
 mod certificates;
 mod cluster;
+mod cold;
 mod compare;
 mod disk;
 mod endure;

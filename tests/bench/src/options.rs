@@ -12,6 +12,7 @@ use crate::bank::BankOptions;
 use crate::catch_up::{CatchUp, Data, Part};
 use crate::certificates::trusting;
 use crate::cluster::{Setup, System};
+use crate::cold::ColdOptions;
 use crate::compare::Comparison;
 use crate::endure::EndureOptions;
 use crate::error::BenchError;
@@ -46,6 +47,8 @@ enum Command {
     Compare(CompareOptions),
     /// Write for many minutes, and measure what becomes of throughput, disk space, memory and gets.
     Endure(EndureOptions),
+    /// Measure requests whose data are on the disk, and not in memory.
+    Cold(ColdOptions),
     /// Measure how long writes are unavailable after the leader is killed, frozen or stopped.
     Failover(FailoverOptions),
     /// Offer ten times the peak load to servers that are limited to a fraction of a core (needs root).
@@ -212,6 +215,7 @@ impl Options {
             Command::Load(options) => return options.run().await,
             Command::Compare(options) => &options.servers,
             Command::Endure(options) => &options.servers,
+            Command::Cold(options) => &options.servers,
             Command::Failover(options) => &options.servers,
             Command::Overload(options) => &options.servers,
             Command::CatchUp(options) => &options.servers,
@@ -238,6 +242,7 @@ impl Options {
                 Overload { setup, systems, share, measure, json, seed }.run().await
             }
             Command::Endure(options) => options.run(&setup, seed).await,
+            Command::Cold(options) => options.run(&setup, seed).await,
             Command::Ranges(options) => options.run(&setup, seed).await,
             Command::Placement(options) => options.run(&setup, seed).await,
             Command::Bank(options) => options.run(&setup, seed).await,

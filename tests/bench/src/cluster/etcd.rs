@@ -102,7 +102,7 @@ fn plan(setup: &Setup, folder: &Path, member: Member, everyone: &[String], state
         http,
         client,
         peer,
-        sync_delay: setup.sync_delay,
+        delay: setup.sync_delay.map(|delay| (slow_disk::Calls::Syncs, delay)),
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16], first: usize) -
                 client,
                 peer,
                 http,
-                sync_delay: setup.sync_delay,
+                delay: setup.sync_delay.map(|delay| (slow_disk::Calls::Syncs, delay)),
             }
         })
         .collect()

@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use slow_disk::Calls;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
@@ -37,8 +38,8 @@ pub struct Plan {
     pub data: PathBuf,
     /// File for the output of the server.
     pub log: PathBuf,
-    /// Delay added to every sync.
-    pub sync_delay: Option<Duration>,
+    /// Delay added to every sync, or to every read.
+    pub delay: Option<(Calls, Duration)>,
 }
 
 /// A server process, running or exited.
@@ -65,10 +66,11 @@ impl Server {
             let _entered = runtime.enter();
             command.spawn()
         };
-        let child = match plan.sync_delay {
+        let child = match plan.delay {
             None => spawn(),
-            Some(delay) => slow_syncs::spawn_with(delay, spawn)
-                .map_err(|error| BenchError::Unable(format!("this kernel cannot delay syncs: {error}")))?,
+            Some((calls, delay)) => slow_disk::spawn_with(calls, delay, spawn).map_err(|error| {
+                BenchError::Unable(format!("this kernel cannot delay system calls: {error}"))
+            })?,
         };
         let child = child.map_err(BenchError::file(&plan.program))?;
         Ok(Server { plan, pid: child.id().unwrap_or_default(), child })
@@ -173,7 +175,7 @@ mod tests {
             peer: String::new(),
             data: folder.join("data"),
             log: folder.join("log"),
-            sync_delay: None,
+            delay: None,
         }
     }
 

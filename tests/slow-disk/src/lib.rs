@@ -1,6 +1,6 @@
-//! Delays the syncs of a process, as a slow disk would, and leaves all its other system calls alone.
+//! Delays the syncs or reads of a process, as a slow disk would, and leaves all its other system calls alone.
 //!
-//! A seccomp filter hands each `fsync` and `fdatasync` to this process, which lets it go on after the delay. That works
+//! A seccomp filter hands each such call to this process, which lets it go on after the delay. That works
 //! for any language, and needs Linux 5.8 but no privileges. strace would also stop the threads that never sync.
 
 use std::io;
@@ -11,13 +11,22 @@ use std::time::{Duration, Instant};
 
 use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_K, BPF_LD, BPF_RET, BPF_W, c_long, sock_filter};
 
-/// Calls `spawn` on a thread of its own. Each sync of the processes that it starts takes `delay` longer.
+/// The system calls that are delayed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Calls {
+    /// `fsync` and `fdatasync`.
+    Syncs,
+    /// `pread64` and `preadv`, even if the kernel has the data in its cache.
+    Reads,
+}
+
+/// Calls `spawn` on a thread of its own. These `calls` take `delay` longer in the processes that it starts.
 ///
 /// # Errors
 /// Fails if the kernel does not accept the filter.
-pub fn spawn_with<T: Send>(delay: Duration, spawn: impl FnOnce() -> T + Send) -> io::Result<T> {
+pub fn spawn_with<T: Send>(calls: Calls, delay: Duration, spawn: impl FnOnce() -> T + Send) -> io::Result<T> {
     // A filter cannot be removed, but only concerns the thread that installs it, and what that thread starts.
-    let filtered = || Ok::<_, io::Error>((install_filter()?, spawn()));
+    let filtered = || Ok::<_, io::Error>((install_filter(calls)?, spawn()));
     let joined = thread::scope(|threads| threads.spawn(filtered).join());
     let (listener, spawned) = joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
     let (listener, (delayed, due)) = (Arc::new(listener), mpsc::channel::<(Instant, u64)>());
@@ -37,14 +46,18 @@ pub fn spawn_with<T: Send>(delay: Duration, spawn: impl FnOnce() -> T + Send) ->
 }
 
 /// Returns the file from which the calls that the filter has stopped are read.
-fn install_filter() -> io::Result<OwnedFd> {
+fn install_filter(calls: Calls) -> io::Result<OwnedFd> {
+    let (first, second) = match calls {
+        Calls::Syncs => (libc::SYS_fsync, libc::SYS_fdatasync),
+        Calls::Reads => (libc::SYS_pread64, libc::SYS_preadv),
+    };
     let statement = |code: u32, k| sock_filter { code: code as u16, jt: 0, jf: 0, k };
     let skip_if = |call: c_long, jt| sock_filter { jt, ..statement(BPF_JMP | BPF_JEQ | BPF_K, call as u32) };
     let mut filter = [
         // Loads the number of the call.
         statement(BPF_LD | BPF_W | BPF_ABS, 0),
-        skip_if(libc::SYS_fsync, 2),
-        skip_if(libc::SYS_fdatasync, 1),
+        skip_if(first, 2),
+        skip_if(second, 1),
         statement(BPF_RET | BPF_K, libc::SECCOMP_RET_ALLOW),
         statement(BPF_RET | BPF_K, libc::SECCOMP_RET_USER_NOTIF),
     ];
@@ -63,7 +76,7 @@ fn install_filter() -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(listener as RawFd) })
 }
 
-/// Waits for a sync, and returns its id. Returns `None` once all processes have ended.
+/// Waits for a call, and returns its id. Returns `None` once all processes have ended.
 fn next_call(listener: &OwnedFd) -> Option<u64> {
     loop {
         let mut file = libc::pollfd { fd: listener.as_raw_fd(), events: libc::POLLIN, revents: 0 };
@@ -81,7 +94,7 @@ fn next_call(listener: &OwnedFd) -> Option<u64> {
     }
 }
 
-/// Lets a sync go on. This does nothing if it was interrupted, or its process has ended.
+/// Lets a call go on. This does nothing if it was interrupted, or its process has ended.
 fn resume(listener: &OwnedFd, id: u64) {
     let flags = libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32;
     let mut answer = libc::seccomp_notif_resp { id, val: 0, error: 0, flags };
@@ -91,6 +104,7 @@ fn resume(listener: &OwnedFd, id: u64) {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::FileExt;
     use std::process::Command;
 
     use super::*;
@@ -100,7 +114,7 @@ mod tests {
         let (folder, start) = (tempfile::tempdir().unwrap(), Instant::now());
         let mut dd = Command::new("dd");
         dd.args(["if=/dev/zero", "of=file", "bs=1", "count=1", "status=none", flags]).current_dir(&folder);
-        assert!(spawn_with(delay, || dd.spawn()).unwrap().unwrap().wait().unwrap().success());
+        assert!(spawn_with(Calls::Syncs, delay, || dd.spawn()).unwrap().unwrap().wait().unwrap().success());
         start.elapsed()
     }
 
@@ -110,5 +124,16 @@ mod tests {
         assert!(write(short, "conv=fsync") >= short);
         assert!(write(short, "conv=fdatasync") >= short);
         assert!(write(long, "conv=notrunc") < long);
+    }
+
+    #[test]
+    fn reads_are_delayed() {
+        let (file, delay) = (tempfile::tempfile().unwrap(), Duration::from_millis(200));
+        let read = move || {
+            let start = Instant::now();
+            file.read_at(&mut [0], 0).map(|_| start.elapsed())
+        };
+        let reader = spawn_with(Calls::Reads, delay, || thread::spawn(read)).unwrap();
+        assert!(reader.join().unwrap().unwrap() >= delay);
     }
 }
