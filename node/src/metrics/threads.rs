@@ -17,7 +17,7 @@ const RISING: [Value; 11] = [
     ("loop_refused_requests", "Client requests refused because too many were waiting", |of| {
         of.refused_requests.get() as f64
     }),
-    ("loop_prefetches", "Gets whose data were read ahead of the store loop", |of| of.prefetches.get() as f64),
+    ("loop_prefetches", "Keys and scans read ahead of the store loop", |of| of.prefetches.get() as f64),
     ("loop_envelopes_received", "Envelopes from peers received by the store", |of| {
         of.envelopes_received.get() as f64
     }),

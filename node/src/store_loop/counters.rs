@@ -79,7 +79,7 @@ pub struct Counters {
     pub requests: Counter,
     /// Client requests that were refused because too many were waiting.
     pub refused_requests: Counter,
-    /// Gets whose data were read ahead of the store loop.
+    /// Keys and scans that were read ahead of the store loop.
     pub prefetches: Counter,
     /// Envelopes that the store received from peers.
     pub envelopes_received: Counter,

@@ -18,7 +18,7 @@
 //! thread is only woken if it sleeps, and a runtime gets all answers of a turn with one wake-up.
 //!
 //! Further "store" threads share the steps in which several ranges have work, and "prefetch" threads wait for the disk
-//! on behalf of gets.
+//! on behalf of requests.
 
 mod applied;
 mod background;
@@ -35,6 +35,7 @@ mod handle;
 mod inbox;
 mod load_meter;
 mod log_writer;
+mod lookup;
 mod offline;
 mod pending;
 mod plan_runner;
@@ -70,7 +71,7 @@ pub(crate) use handle::{Databases, EtcdReader};
 pub use inbox::InboxLimits;
 pub(crate) use inbox::{Inbox, Input};
 pub(crate) use offline::Offline;
-pub(crate) use prefetch::{DiskSampler, THREADS as DISK_THREADS};
+pub(crate) use prefetch::{DiskSampler, POOL_THREADS as DISK_THREADS};
 pub(crate) use queue::Queue;
 pub use requests::RequestSender;
 pub(crate) use requests::{Mailbox, distribute};

@@ -1,94 +1,117 @@
-//! Brings the data of gets into the cache before the store loop reads them. The loop would wait for the disk once for
-//! each get, and everything else with it. These threads wait for many at once.
+//! Brings the data of requests into the cache before the store loop reads them. The loop would wait for the disk once
+//! for each key, and everything else with it. These threads wait for many at once.
 //!
-//! A prefetch only costs time if the data are in memory anyway. So most gets go straight to the loop, until samples
-//! show that they read from the disk. The answer never depends on a prefetch.
+//! A prefetch only costs time if the data are in memory anyway. So most requests go straight to the loop, until samples
+//! show that they read from the disk. Later requests can overtake one that is prefetched.
 
 use std::fs::File;
+use std::iter::repeat_n;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use bytes::Bytes;
-use store::command::request::{Query, Read, Request, RequestError, Token};
+use store::command::request::{RequestError, Token};
 use store::storage::engine::Engine;
-use store::storage::key::version;
-use store::types::Timestamp;
 
 use super::counters::Counters;
 use super::inbox::{ClientRequest, Inbox};
+use super::lookup::{Lookup, Reads};
 use super::queue::Queue;
 use super::requests::Callback;
 use super::watchdog::Pulse;
 
-/// How many reads a node has the disk do at once.
-pub(crate) const THREADS: usize = 16;
-/// One in so many gets is a sample. All are prefetched while more than one in so many reads from the disk.
+/// How many reads a pool of threads has the disk do at once.
+pub(crate) const POOL_THREADS: usize = 16;
+/// Reads and writes have a pool each.
+pub(super) const THREADS: usize = 2 * POOL_THREADS;
+/// One in so many requests is a sample. All are prefetched while more than that part of the lookups needs the disk.
 const PART: usize = 64;
-/// The thread that gets all samples, and judges by its own reads. Only one does, because that takes an open file.
-const SAMPLER: usize = (PART - 1) % THREADS;
-/// After this many prefetches of that thread without the disk, only samples are left.
+/// The thread of a pool that gets all samples, and judges by its own reads. Only one does, as that takes an open file.
+const SAMPLER: usize = 0;
+/// After this many lookups of that thread without the disk, only samples are left.
 const MAX_CREDIT: usize = 3 * PART;
 
 /// The way from clients to the inbox.
 pub(crate) struct Prefetcher {
     inbox: Arc<Inbox>,
-    /// For each thread, the keys of gets that the inbox holds back. Its limits bound them.
-    queues: [Queue<(Bytes, Token)>; THREADS],
-    gets: AtomicUsize,
-    /// Whether all gets are prefetched.
+    reads: Pool,
+    /// Writes must not queue behind a backlog of reads: the wait would lower their limit, and let their claims expire.
+    writes: Pool,
+}
+
+/// The state that some threads share.
+struct Pool {
+    /// For each thread, lookups of the requests that the inbox holds back, whose number it limits. A request is released
+    /// when all its lookups are done.
+    queues: [Queue<(Lookup, Arc<Token>)>; POOL_THREADS],
+    requests: AtomicUsize,
+    /// Whether all requests are prefetched.
     is_on: AtomicBool,
+}
+
+impl Pool {
+    fn new() -> Self {
+        let (requests, is_on) = Default::default();
+        Self { queues: std::array::from_fn(|_| Queue::new()), requests, is_on }
+    }
 }
 
 impl Prefetcher {
     pub(super) fn new(inbox: Arc<Inbox>) -> Self {
-        let (gets, is_on) = Default::default();
-        Self { inbox, queues: std::array::from_fn(|_| Queue::new()), gets, is_on }
+        Self { inbox, reads: Pool::new(), writes: Pool::new() }
     }
 
     /// Like [`Inbox::push`], but the loop may only get the request after a prefetch.
     pub(super) fn push(&self, request: ClientRequest) -> Result<(), (Callback, RequestError)> {
-        let Request::Read(Read { query: Query::Get { key }, .. }) = &request.request else {
-            return self.inbox.push(request);
-        };
-        let number = self.gets.fetch_add(1, Ordering::Relaxed);
-        if number % PART != PART - 1 && !self.is_on.load(Ordering::Relaxed) {
+        let Some(reads) = Reads::of(&request.request) else { return self.inbox.push(request) };
+        let pool = if request.is_write { &self.writes } else { &self.reads };
+        let (number, is_on) =
+            (pool.requests.fetch_add(1, Ordering::Relaxed), pool.is_on.load(Ordering::Relaxed));
+        if number % PART != PART - 1 && !is_on {
             return self.inbox.push(request);
         }
-        let held = (key.clone(), self.inbox.hold(request)?);
-        self.queues[number % THREADS].push(held, usize::MAX);
+        let lookups = reads.lookups();
+        // No reference may stay here, or the request would never be released.
+        let held = repeat_n(Arc::new(self.inbox.hold(request)?), lookups.len());
+        for (position, job) in lookups.into_iter().zip(held).enumerate() {
+            // A sample goes to the sampler whole, because its first key may be a hot one.
+            let thread = if is_on { number.wrapping_add(position) % POOL_THREADS } else { SAMPLER };
+            pool.queues[thread].push(job, usize::MAX);
+        }
         Ok(())
     }
 
     /// Does the work of the thread with this number, until the prefetcher is closed.
     pub(super) fn run(&self, thread: usize, engine: &impl Engine, pulse: &Pulse, counters: &Counters) {
+        let pool = if thread < POOL_THREADS { &self.reads } else { &self.writes };
+        let thread = thread % POOL_THREADS;
         let statistics = (thread == SAMPLER).then(io_statistics).flatten();
         let disk_bytes = || statistics.as_ref().and_then(bytes_read_from_disks);
         let (mut taken, mut read, mut credit) = (Vec::new(), disk_bytes(), 0_usize);
-        while self.queues[thread].take(&mut taken, None) {
-            let gets = taken.len();
-            counters.prefetches.add(gets);
-            for (key, held) in taken.drain(..) {
+        while pool.queues[thread].take(&mut taken, None) {
+            let lookups = taken.len();
+            counters.prefetches.add(lookups);
+            for (lookup, held) in taken.drain(..) {
                 pulse.begin();
-                // The loop meets the same error, and acts on it.
-                let _ = engine.seek_version(version(&key, Timestamp::MAX), |_, _| ());
+                // If the loop needs these data, it meets the same error, and acts on it.
+                let _ = lookup.read(engine);
                 pulse.end();
-                if !self.inbox.release(held) {
+                if Arc::into_inner(held).is_some_and(|held| !self.inbox.release(held)) {
                     return;
                 }
             }
             if thread == SAMPLER {
                 let used_disk = std::mem::replace(&mut read, disk_bytes()) != read;
                 credit =
-                    if used_disk { (credit + PART).min(MAX_CREDIT) } else { credit.saturating_sub(gets) };
-                self.is_on.store(credit > 0, Ordering::Relaxed);
+                    if used_disk { (credit + PART).min(MAX_CREDIT) } else { credit.saturating_sub(lookups) };
+                pool.is_on.store(credit > 0, Ordering::Relaxed);
             }
         }
     }
 
     /// Ends the threads. The inbox must be closed.
     pub(super) fn close(&self) {
-        self.queues.iter().for_each(Queue::close);
+        self.reads.queues.iter().chain(&self.writes.queues).for_each(Queue::close);
     }
 }
 

@@ -27,7 +27,7 @@ impl RequestSender {
     /// Sends a request. `callback` runs on the runtime of this sender, with the reply or an error; if the inbox
     /// refuses the request, it runs at once. If the process stops, it gets [`RequestError::NoLeader`] when nothing
     /// was executed, and [`RequestError::OutcomeUnknown`] otherwise. If a thread panics, it is dropped without a
-    /// call.
+    /// call. Later requests can overtake it.
     pub fn send(&self, request: Request, callback: impl FnOnce(request::Result<Reply>) + Send + 'static) {
         self.send_by(Requester::default(), None, request, callback);
     }

@@ -188,7 +188,7 @@ where
     let reads: [Arc<Pulse>; prefetch::THREADS] = Default::default();
     let mut watched =
         vec![Watched::new(turns, "a turn of the store loop"), Watched::new(writes, "a write of the log")];
-    watched.extend(reads.iter().map(|pulse| Watched::new(Arc::clone(pulse), "a read for a get")));
+    watched.extend(reads.iter().map(|pulse| Watched::new(Arc::clone(pulse), "a read for a request")));
     let (stopped, stop) = mpsc::channel();
     let (checking, checks_ended) = mpsc::channel();
     let (faults, inbox) = (shared.faults.clone(), Arc::clone(&shared.inbox));

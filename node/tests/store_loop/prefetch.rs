@@ -1,11 +1,17 @@
-//! Gets whose data are on the disk, and not in memory.
+//! Requests whose data are on the disk, and not in memory.
 
-use std::fs::File;
+use std::fs::{File, read_dir, read_to_string};
 use std::path::Path;
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use raft::NodeId;
 use rustix::fs::{Advice, fadvise};
+use store::command::etcd::{self, Command};
+use store::command::request::{
+    Condition, Consistency, Operation, Query, Read, Reply, Request, Scan, Test, Write, WriteOutcome,
+};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 use walkdir::WalkDir;
 
@@ -27,10 +33,35 @@ fn evict(folder: &Path) {
     }
 }
 
+/// The usual temporary folder may be in memory.
+fn on_disk() -> TempDir {
+    TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
+}
+
+/// Returns a node that has written all keys, and has none of them in its cache.
+async fn filled(data: &Path, put: impl Fn(usize) -> Request) -> Node {
+    let node = Node::alone(data);
+    node.bootstrap(vec![(NodeId(1), node.disk())]).await;
+    node.until(|summary| summary.serves_writes && summary.cluster_version >= Some(ClusterVersion::ETCD))
+        .await;
+    for first in (0..KEYS).step_by(AT_ONCE) {
+        let puts = (first..first + AT_ONCE).map(|key| node.requests.call(put(key)));
+        assert!(join_all(puts).await.iter().all(Result::is_ok));
+    }
+    node.stop();
+    let node = Node::alone(data);
+    node.until_it_leads().await;
+    node
+}
+
+fn scattered() -> impl Iterator<Item = usize> {
+    (0..KEYS).map(|at| at * 1_237 % KEYS)
+}
+
 /// Reads all keys in a scattered order, and returns how many of the gets were prefetched.
 async fn read_all(node: &Node, at_once: usize, mut between: impl FnMut()) -> u64 {
     let before = node.handle.counters().prefetches.get();
-    let keys: Vec<_> = (0..KEYS).map(|at| at * 1_237 % KEYS).collect();
+    let keys: Vec<_> = scattered().collect();
     for keys in keys.chunks(at_once) {
         between();
         let replies = join_all(keys.iter().map(|key| node.requests.call(get(&key.to_string())))).await;
@@ -41,21 +72,9 @@ async fn read_all(node: &Node, at_once: usize, mut between: impl FnMut()) -> u64
 
 #[test]
 fn gets_are_only_prefetched_while_they_read_from_the_disk() {
-    // The temporary folder may be in memory.
-    let data = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let data = on_disk();
     block_on(async {
-        let node = Node::alone(data.path());
-        node.bootstrap(vec![(NodeId(1), node.disk())]).await;
-        node.until_it_leads().await;
-        for first in (0..KEYS).step_by(AT_ONCE) {
-            let puts =
-                (first..first + AT_ONCE).map(|key| node.requests.call(put(&key.to_string(), &value(key))));
-            assert!(join_all(puts).await.iter().all(Result::is_ok));
-        }
-        node.stop();
-
-        let node = Node::alone(data.path());
-        node.until_it_leads().await;
+        let node = filled(data.path(), |key| put(&key.to_string(), &value(key))).await;
         // One at a time. Otherwise the kernel may have read ahead for other gets what a sample is about to read.
         let cold = read_all(&node, 1, || evict(&data.path().join("engine"))).await;
         assert!(cold > KEYS as u64 / 2, "{cold}");
@@ -63,6 +82,130 @@ fn gets_are_only_prefetched_while_they_read_from_the_disk() {
         read_all(&node, AT_ONCE, || ()).await;
         let warm = read_all(&node, AT_ONCE, || ()).await;
         assert!(warm < KEYS as u64 / 50, "{warm}");
+        node.stop();
+    });
+}
+
+/// Returns a key so long that even etcd's index takes many blocks.
+fn long_key(number: usize) -> Bytes {
+    format!("{number:04}{}", value(number)).into()
+}
+
+fn native_put(number: usize) -> Request {
+    let operations = vec![Operation::Put { key: long_key(number), value: "v".into() }];
+    Request::Write(Write { operations, ..Write::default() })
+}
+
+fn delete(number: usize) -> Request {
+    let operations = vec![Operation::Delete { key: long_key(number) }];
+    Request::Write(Write { operations, ..Write::default() })
+}
+
+fn etcd_put(number: usize) -> Request {
+    let put = etcd::Put {
+        key: long_key(number),
+        value: Some("v".into()),
+        lease: Some(etcd::NO_LEASE),
+        with_previous: false,
+    };
+    Request::Etcd(Box::new(Command::Txn(etcd::Operation::Put(put).into())))
+}
+
+/// Returns how many bytes the threads with this name have read from the disk.
+fn bytes_read_by(name: &str) -> u64 {
+    let bytes = |thread: &Path| {
+        read_to_string(thread.join("comm")).ok().filter(|comm| comm.trim() == name)?;
+        let statistics = read_to_string(thread.join("io")).ok()?;
+        statistics.lines().find_map(|line| line.strip_prefix("read_bytes: "))?.parse::<u64>().ok()
+    };
+    read_dir("/proc/self/task").unwrap().flatten().filter_map(|thread| bytes(&thread.path())).sum()
+}
+
+/// Checks that other threads than the store's do most of the waiting for these requests, once a sample has shown the need.
+fn spares_the_loop(
+    put: fn(usize) -> Request,
+    request: impl Fn(usize) -> Request,
+    is_right: fn(&Reply) -> bool,
+) {
+    let data = on_disk();
+    block_on(async {
+        let node = filled(data.path(), put).await;
+        let mut keys = scattered();
+        let mut read_for = async |requests| {
+            let before = ["store", "prefetch"].map(bytes_read_by);
+            for key in keys.by_ref().take(requests) {
+                evict(&data.path().join("engine"));
+                let reply = node.requests.call(request(key)).await.unwrap();
+                assert!(is_right(&reply), "{reply:?}");
+            }
+            (bytes_read_by("store") - before[0], bytes_read_by("prefetch") - before[1])
+        };
+        read_for(130).await;
+        let (store, prefetch) = read_for(100).await;
+        assert!(4 * store < prefetch, "the store has read {store} bytes, and prefetches {prefetch}");
+        node.stop();
+    });
+}
+
+#[test]
+fn conditions_are_prefetched_even_if_the_first_is_always_the_same() {
+    let write = |number| {
+        let conditions = [(0, Test::Exists), (number, Test::Exists), (0, Test::Absent)]
+            .map(|(number, test)| Condition { key: long_key(number), test });
+        let operations = vec![Operation::Put { key: "k".into(), value: "v".into() }];
+        Request::Write(Write { conditions: conditions.into(), operations, ..Write::default() })
+    };
+    spares_the_loop(native_put, write, |reply| {
+        matches!(reply, Reply::Write(WriteOutcome::ConditionFailed { index: 2, .. }))
+    });
+}
+
+#[test]
+fn deletes_are_prefetched() {
+    spares_the_loop(native_put, delete, |reply| {
+        matches!(reply, Reply::Write(WriteOutcome::Written { deleted: 1, .. }))
+    });
+}
+
+#[test]
+fn puts_of_etcd_are_prefetched() {
+    spares_the_loop(etcd_put, etcd_put, |reply| matches!(reply, Reply::Etcd(outcome) if outcome.is_ok()));
+}
+
+#[test]
+fn scans_are_prefetched_in_both_directions() {
+    for reverse in [false, true] {
+        let scan = |number| {
+            let (start, end) =
+                if reverse { (Bytes::new(), long_key(number + 1)) } else { (long_key(number), Bytes::new()) };
+            let query = Query::Scan(Scan { start, end, reverse, limit: 2, keys_only: false });
+            Request::Read(Read { query, consistency: Consistency::Linearizable })
+        };
+        spares_the_loop(
+            native_put,
+            scan,
+            |reply| matches!(reply, Reply::Page { page, .. } if !page.rows.is_empty()),
+        );
+    }
+}
+
+#[test]
+fn writes_do_not_queue_with_gets_that_need_the_disk() {
+    let data = on_disk();
+    block_on(async {
+        let node = filled(data.path(), |key| put(&key.to_string(), &value(key))).await;
+        let prefetches = || node.handle.counters().prefetches.get();
+        for key in scattered().take(200) {
+            evict(&data.path().join("engine"));
+            node.requests.call(get(&key.to_string())).await.unwrap();
+        }
+        let before = prefetches();
+        assert!(before > 50, "{before}");
+        // Too few for a sample.
+        assert!(
+            join_all((0..AT_ONCE).map(|key| node.requests.call(delete(key)))).await.iter().all(Result::is_ok)
+        );
+        assert_eq!(prefetches(), before);
         node.stop();
     });
 }
