@@ -160,7 +160,7 @@ impl BackupOptions {
         if !self.skip.contains(&Part::Recovery) {
             figures.recovery_seconds = recover(self.filled(setup, RECOVERED_RANGES, seed).await?).await?;
         }
-        println!("seed {seed}\n{figures:#.1?}");
+        say!("seed {seed}\n{figures:#.1?}");
         save(self.servers.common.json.as_deref(), &figures)
     }
 

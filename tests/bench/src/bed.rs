@@ -84,7 +84,7 @@ impl Bed {
             self.cluster.placed(self.cluster.servers.len()).await?;
         }
         self.find_leaders().await?;
-        println!("  split into {count} ranges in {seconds:.1} s; the servers lead {:?}", self.led());
+        say!("  split into {count} ranges in {seconds:.1} s; the servers lead {:?}", self.led());
         Ok(())
     }
 

@@ -86,7 +86,7 @@ impl ColdOptions {
                 "syncs and reads cannot both be delayed: add --read-delay 0".to_owned(),
             ));
         }
-        println!("seed {seed}");
+        say!("seed {seed}");
         let mut setup = setup.clone();
         setup.node_arguments.push(format!("--memory-bytes={}", self.memory_bytes));
         let other = self.other.clone().map(|kv_node| Setup { kv_node, name: "other", ..setup.clone() });
@@ -137,7 +137,7 @@ impl ColdOptions {
         beds: &mut [(&'static str, Bed)],
         seeds: &mut SmallRng,
     ) -> Result<Vec<Side>, BenchError> {
-        println!("\n{api:?}, {workload:?}");
+        say!("\n{api:?}, {workload:?}");
         let side = |(program, _): &(_, _)| Side { api, workload, program: *program, runs: Vec::new() };
         let mut sides: Vec<_> = beds.iter().map(side).collect();
         for _ in 0..self.runs {
@@ -145,7 +145,7 @@ impl ColdOptions {
             let load = self.times.load(workload, self.clients, VALUE, seeds.random());
             for ((program, bed), side) in beds.iter_mut().zip(&mut sides) {
                 let measured = run_evicted(bed, &load).await?;
-                println!("  {program:8} {}", measured.line());
+                say!("  {program:8} {}", measured.line());
                 side.runs.push(measured);
             }
         }
@@ -154,7 +154,7 @@ impl ColdOptions {
             let Spread { median, least, most } = Spread::of(
                 ratios.map(|(ours, other)| ours.operations_per_second / other.operations_per_second),
             );
-            println!("  {median:.2} x the other ({least:.2} to {most:.2})");
+            say!("  {median:.2} x the other ({least:.2} to {most:.2})");
         }
         Ok(sides)
     }

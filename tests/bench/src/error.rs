@@ -21,6 +21,9 @@ pub enum BenchError {
         /// The underlying error.
         source: std::io::Error,
     },
+    /// The standard output is closed or full.
+    #[error("cannot print the results: {0}")]
+    Output(std::io::ErrorKind),
     /// A program is missing.
     #[error("{path} does not exist: {hint}", path = path.display())]
     NoProgram {

@@ -76,7 +76,7 @@ impl Failover {
     /// # Errors
     /// Fails if a cluster does not start or does not recover.
     pub async fn run(&self) -> Result<(), BenchError> {
-        println!("seed {}", self.seed);
+        say!("seed {}", self.seed);
         let mut results = Vec::new();
         for system in &self.systems {
             let mut bed = Bed::start(*system, &self.setup, KEYS).await?;
@@ -88,13 +88,15 @@ impl Failover {
                 let mut gaps = Vec::new();
                 for number in 1..=self.tries {
                     let gap = self.take_down(&mut bed, way, rate).await?;
-                    println!("{system:?} leader {way:?}, try {number}: no write for {} ms", millis(gap));
+                    say!("{system:?} leader {way:?}, try {number}: no write for {} ms", millis(gap));
                     gaps.push(gap.as_secs_f64() * 1000.0);
                 }
                 let spread = Spread::of(gaps.iter().copied());
-                println!(
+                say!(
                     "{system:?} leader {way:?} at {rate:.0} writes/s: no write for {:.0} ms (median; {:.0}-{:.0})",
-                    spread.median, spread.least, spread.most
+                    spread.median,
+                    spread.least,
+                    spread.most
                 );
                 results.push(Figures { system: *system, way, rate, unavailable_millis: gaps, spread });
                 save(self.json.as_deref(), &results)?;
@@ -133,7 +135,7 @@ impl Failover {
         bed.cluster.settled().await?;
         let longest_write = Duration::from_micros(outcome.recorder.latencies.max());
         let failures = outcome.recorder.failures.iter().filter(|(kind, _)| has_client && **kind != NOT_SENT);
-        failures.for_each(|(kind, count)| println!("  {count} x {kind}"));
+        failures.for_each(|(kind, count)| say!("  {count} x {kind}"));
         Ok(outcome.recorder.longest_gap().max(if has_client { longest_write } else { Duration::ZERO }))
     }
 

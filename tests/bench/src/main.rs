@@ -1,5 +1,11 @@
 //! kvbench: benchmarks KvCluster and etcd side by side.
 
+// Print with `say!`.
+#![warn(clippy::print_stdout)]
+
+#[macro_use]
+mod output;
+
 mod arguments;
 mod backup;
 mod bank;
@@ -54,7 +60,7 @@ fn main() -> ExitCode {
         .build()
         .map_err(|error| BenchError::Unable(format!("cannot start the async runtime: {error}")))
         .and_then(|runtime| runtime.block_on(unless_interrupted(options.run())));
-    match result {
+    match output::check().and(result) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("kvbench: {error}");
@@ -63,13 +69,15 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs `work` until it finishes or SIGINT or SIGTERM arrives. Dropping `work` kills the servers that it started.
+/// Runs `work` until it finishes, its output fails, or SIGINT or SIGTERM arrives. Dropping `work` kills the servers that it
+/// started.
 async fn unless_interrupted(work: impl Future<Output = Result<(), BenchError>>) -> Result<(), BenchError> {
     let no_signals = |error| BenchError::Unable(format!("cannot listen for signals: {error}"));
     let mut interrupt = signal(SignalKind::interrupt()).map_err(no_signals)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(no_signals)?;
     tokio::select! {
         result = work => result,
+        error = output::failed() => Err(error),
         _ = interrupt.recv() => Err(BenchError::Unable("interrupted".to_owned())),
         _ = terminate.recv() => Err(BenchError::Unable("terminated".to_owned())),
     }

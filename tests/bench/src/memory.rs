@@ -52,9 +52,9 @@ impl Memory {
             bed.fill(self.value_bytes, self.seed).await?;
             tokio::time::sleep(CALM).await;
             let servers: Vec<_> = bed.cluster.pids().into_iter().map(Usage::of).collect();
-            println!("{system:?}, {} keys of {} B:", self.keys, self.value_bytes);
+            say!("{system:?}, {} keys of {} B:", self.keys, self.value_bytes);
             for usage in &servers {
-                println!(
+                say!(
                     "  VmRSS {:.0} MiB, RssAnon {:.0} MiB, peak RSS {:.0} MiB",
                     usage.rss_bytes as f64 / MEBIBYTE,
                     usage.rss_anon_bytes as f64 / MEBIBYTE,

@@ -313,7 +313,7 @@ impl LoadOptions {
         let links = connect(self.protocol, &self.endpoints, tls.as_ref(), self.connections)?;
         let outcome = run(links, Arc::new(Keys::new(self.keys)), &load, &[]).await;
         let measured = Measured::of(self.protocol, &outcome, 0);
-        println!("seed {seed}\n{}", measured.line());
+        say!("seed {seed}\n{}", measured.line());
         json::save(self.common.json.as_deref(), &measured)
     }
 }

@@ -75,11 +75,11 @@ impl Overload {
     /// # Errors
     /// Fails if a cluster does not start or there is no cgroup CPU controller.
     pub async fn run(&self) -> Result<(), BenchError> {
-        println!("seed {}", self.seed);
+        say!("seed {}", self.seed);
         let mut results = Vec::new();
         for system in &self.systems {
             let result = self.one(*system).await?;
-            println!(
+            say!(
                 "{system:?}: {}; goodput {:.0} % of the peak, {} elections, peak RSS {} MiB; \
                  p99 at half of the peak load {} us before, {} us after",
                 result.overload.breakdown(),
@@ -133,6 +133,6 @@ impl Overload {
 async fn run(bed: &mut Bed, what: &str, load: &Load) -> Result<Measured, BenchError> {
     let connections = load.clients.div_ceil(CLIENTS_OF_CONNECTION);
     let measured = bed.run(unary(bed.cluster.system), Placement::Leader, connections, load).await?;
-    println!("  {what:<13} {}", measured.line());
+    say!("  {what:<13} {}", measured.line());
     Ok(measured)
 }

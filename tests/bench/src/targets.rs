@@ -34,7 +34,7 @@ impl Line {
 }
 
 pub fn print(lines: &[Line]) {
-    println!("\n| measurement | KvCluster | etcd | target | met |\n|---|--:|--:|---|---|");
+    say!("\n| measurement | KvCluster | etcd | target | met |\n|---|--:|--:|---|---|");
     for Line { name, ours, etcd, target } in lines {
         let verdict = |is_met| if is_met { "yes" } else { "NO" };
         let (target, verdict) = match *target {
@@ -43,7 +43,7 @@ pub fn print(lines: &[Line]) {
             None => (String::new(), ""),
         };
         let etcd = etcd.map(figure).unwrap_or_default();
-        println!("| {name} | {} | {etcd} | {target} | {verdict} |", figure(*ours));
+        say!("| {name} | {} | {etcd} | {target} | {verdict} |", figure(*ours));
     }
 }
 

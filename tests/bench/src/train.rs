@@ -42,11 +42,11 @@ impl TrainOptions {
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
         let protocols = [Protocol::Unary, Protocol::Batch, Protocol::Client];
         for ranges in [1, self.servers.ranges.unwrap_or(RANGES)] {
-            println!("ranges: {ranges}");
+            say!("ranges: {ranges}");
             let bed = Bed::start(System::Ours, &Setup { ranges, ..setup.clone() }, self.keys).await?;
             self.train(bed, &protocols, seed).await?;
         }
-        println!("etcd's API");
+        say!("etcd's API");
         let bed = Bed::start_as_etcd(System::Ours, setup, self.keys).await?;
         self.train(bed, &[Protocol::Etcd], seed).await
     }
@@ -82,7 +82,7 @@ impl TrainOptions {
         };
         let connections = Row::of_curve(workload, CLIENTS).connections(protocol);
         let measured = bed.run(protocol, placement, connections, &load).await?;
-        println!("  {:<20} {}", format!("{protocol:?} {workload:?}"), measured.line());
+        say!("  {:<20} {}", format!("{protocol:?} {workload:?}"), measured.line());
         Ok(())
     }
 }

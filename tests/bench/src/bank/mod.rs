@@ -81,7 +81,7 @@ impl BankOptions {
     /// # Errors
     /// Fails if a cluster does not start, or if a total is wrong.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
-        println!("seed {seed}");
+        say!("seed {seed}");
         let mut rows = Vec::new();
         for &accounts in &self.accounts {
             let mut beds = self.start(setup, accounts).await?;
@@ -133,14 +133,14 @@ impl BankOptions {
                 tokio::time::sleep(SETTLE).await;
                 let run = run::run(&mut beds[*bed], side.protocol, Arc::clone(&chooser), self, seed).await?;
                 let failures = list_failures(&run.failures);
-                println!("  {:<34} {:7.0} transfers/s{failures}", side.name(), run.transfers_per_second);
+                say!("  {:<34} {:7.0} transfers/s{failures}", side.name(), run.transfers_per_second);
                 side.runs.push(run);
             }
         }
         for bed in beds {
             accounts::audit(bed).await?;
         }
-        println!("  all totals are right");
+        say!("  all totals are right");
         Ok(sides.into_iter().map(|(_, side)| side).collect())
     }
 }

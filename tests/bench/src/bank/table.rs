@@ -53,13 +53,13 @@ impl Side {
 
 /// Prints the medians of the runs of each side.
 pub fn print(rows: &[Vec<Side>]) {
-    println!(
+    say!(
         "\n| accounts and side | transfers/s | x etcd | conflicts per transfer | p50 ms | p99 ms | max ms \
          | commit p50 ms | put p50 ms | commit / put | failures |\n|---|{}",
         "--:|".repeat(10)
     );
     for row in rows {
         let etcd = row.iter().find(|side| side.protocol == Protocol::Etcd);
-        row.iter().for_each(|side| println!("{}", side.line(etcd)));
+        row.iter().for_each(|side| say!("{}", side.line(etcd)));
     }
 }

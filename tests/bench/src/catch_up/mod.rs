@@ -110,7 +110,7 @@ impl CatchUp {
     /// Fails if a server does not start or a member does not catch up.
     pub async fn run(&self) -> Result<(), BenchError> {
         let Data { keys, value_bytes, seed } = self.data;
-        println!("{keys} values of {value_bytes} B, seed {seed}");
+        say!("{keys} values of {value_bytes} B, seed {seed}");
         let sides = self.sides()?;
         let nodes: Vec<_> = sides.iter().filter(|side| side.system == System::Ours).collect();
         let everyone: Vec<_> = sides.iter().collect();
@@ -172,16 +172,16 @@ impl CatchUp {
         sides: &[&Side],
         measure: impl AsyncFn(&Side) -> Result<T, BenchError>,
     ) -> Result<Vec<Run<T>>, BenchError> {
-        println!("\n{title}");
+        say!("\n{title}");
         let (mut table, mut runs) = (Table::default(), Vec::new());
         for _ in 0..self.runs {
             for side in sides {
                 let figures = measure(side).await?;
-                print!("{}", table.add(side.name, &figures.columns()));
+                crate::output::write(format_args!("{}", table.add(side.name, &figures.columns())));
                 runs.push(Run { side: side.name, figures });
             }
         }
-        print!("{}", table.summary());
+        crate::output::write(format_args!("{}", table.summary()));
         Ok(runs)
     }
 }

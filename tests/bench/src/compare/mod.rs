@@ -105,27 +105,27 @@ impl Comparison {
             rows: Vec::new(),
             curves: Vec::new(),
         };
-        println!("{} cores, Linux {}, seed {}", results.cores, results.kernel, results.seed);
+        say!("{} cores, Linux {}, seed {}", results.cores, results.kernel, results.seed);
         let mut peaks = BTreeMap::new();
         for row in &rows {
             let result = self.row(row, &mut peaks).await?;
             results.rows.push(result);
             save(self.json.as_deref(), &results)?;
         }
-        println!("\n{}", table::render(&results));
+        say!("\n{}", table::render(&results));
         if let Some(path) = &self.plot {
             for workload in [Workload::Put, Workload::Get] {
                 results.curves.extend(self.curves(workload).await?);
             }
             plot::draw(path, &results.curves)?;
             save(self.json.as_deref(), &results)?;
-            println!("plot: {}", path.display());
+            say!("plot: {}", path.display());
         }
         Ok(())
     }
 
     async fn row(&self, row: &Row, peaks: &mut BTreeMap<String, f64>) -> Result<RowResult, BenchError> {
-        println!("\n{}", row.name());
+        say!("\n{}", row.name());
         let mut beds = self.beds(row).await?;
         let rate = match row.share_of_peak {
             None => None,
@@ -141,7 +141,7 @@ impl Comparison {
             for side in &mut sides {
                 let load = self.load(row, rate, round);
                 let measured = beds.run(side.protocol, row, &load).await?;
-                println!("  {:<6} {}", table::label(side.protocol), measured.line());
+                say!("  {:<6} {}", table::label(side.protocol), measured.line());
                 side.runs.push(measured);
                 tokio::time::sleep(SETTLE).await;
             }
@@ -170,7 +170,7 @@ impl Comparison {
             return Ok(*peak);
         }
         let measured = beds.run(Protocol::Etcd, &row, &self.load(&row, None, 0)).await?;
-        println!("  peak   {}", measured.line());
+        say!("  peak   {}", measured.line());
         Ok(measured.operations_per_second)
     }
 
@@ -180,11 +180,11 @@ impl Comparison {
         let mut curves: Vec<Curve> = self.protocols.iter().map(curve).collect();
         for clients in [1, 4, 16, 64, 256, 1000] {
             let row = Row::of_curve(workload, clients);
-            println!("\ncurve {}", row.name());
+            say!("\ncurve {}", row.name());
             let mut beds = self.beds(&row).await?;
             for curve in &mut curves {
                 let measured = beds.run(curve.protocol, &row, &self.load(&row, None, 0)).await?;
-                println!("  {:<6} {}", table::label(curve.protocol), measured.line());
+                say!("  {:<6} {}", table::label(curve.protocol), measured.line());
                 curve.points.push((clients, measured));
                 tokio::time::sleep(SETTLE).await;
             }

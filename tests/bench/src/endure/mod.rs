@@ -59,7 +59,7 @@ impl EndureOptions {
     /// # Errors
     /// Fails if a cluster does not start, or a server exits.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
-        println!("seed {seed}");
+        say!("seed {seed}");
         let setup = Setup { splits_by_itself: true, ..setup.clone() };
         let named =
             self.systems.iter().map(|system| (format!("{system:?}").to_lowercase(), *system, setup.clone()));
@@ -70,9 +70,9 @@ impl EndureOptions {
         let (sides, mut runs): (Vec<_>, _) = (named.chain(other).collect(), Vec::new());
         for part in &self.only {
             for (side, system, setup) in &sides {
-                println!("\n{part:?}, {side}");
+                say!("\n{part:?}, {side}");
                 let run = Run::measure(self, *part, side, *system, setup, seed).await?;
-                println!("{}", summary::render(&run));
+                say!("{}", summary::render(&run));
                 runs.push(run);
                 save(self.servers.common.json.as_deref(), &runs)?;
                 self.plot.as_ref().map_or(Ok(()), |path| plot::draw(path, &runs))?;

@@ -119,7 +119,7 @@ impl Run {
         while start.elapsed().as_secs_f64() < 60.0 * options.minutes.unwrap_or(minutes) {
             let puts = run(&mut bed, Workload::Put, interval).await?;
             let sample = Sample::of(&bed, start.elapsed(), puts, &mut terms).await?;
-            println!("{}", sample.line());
+            say!("{}", sample.line());
             samples.push(sample);
         }
         let device_bytes =
@@ -128,7 +128,7 @@ impl Run {
         let at_once = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
         for _ in 0..SETTLING {
             let gets = run(&mut bed, Workload::Get, interval).await?;
-            println!("{}", line(start.elapsed().as_secs_f64(), "gets", &gets, ""));
+            say!("{}", line(start.elapsed().as_secs_f64(), "gets", &gets, ""));
         }
 
         let mut settled = Vec::new();

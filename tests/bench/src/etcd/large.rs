@@ -30,7 +30,7 @@ pub async fn measure(options: &EtcdOptions, setup: &Setup, load: &Load) -> Resul
     let (start, pids) = (Instant::now(), bed.cluster.pids());
     let filled = bed.fill(VALUE, load.seed).await;
     bed.cluster.alive().and(filled)?;
-    println!("  wrote {keys} keys in {:.0} s", start.elapsed().as_secs_f64());
+    say!("  wrote {keys} keys in {:.0} s", start.elapsed().as_secs_f64());
     until_calm(&pids).await;
     // The gets fill the caches.
     let gets = median(options, &mut bed, "gets", Workload::Get, &mut load).await?;

@@ -43,7 +43,7 @@ async fn millis(
         let listed = timed(list(&link, keys)).await?;
         bed.write_every(keys, leader, VALUE, seed).await?;
         let counted = timed(count(&link, keys)).await?;
-        println!("  {system:?}: listed in {listed:.1} ms, counted in {counted:.1} ms");
+        say!("  {system:?}: listed in {listed:.1} ms, counted in {counted:.1} ms");
         lists.push(listed);
         counts.push(counted);
     }

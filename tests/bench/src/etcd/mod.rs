@@ -78,14 +78,14 @@ impl EtcdOptions {
         if setup.ranges > 1 {
             return Err(BenchError::Unable("etcd's keys are in one range: leave out --ranges".to_owned()));
         }
-        println!("seed {seed}");
+        say!("seed {seed}");
         let load = Load {
             scatter: self.placement == Placement::Random,
             ..self.times.load(Workload::Put, CLIENTS, VALUE, seed)
         };
         let mut lines = Vec::new();
         for row in &self.only {
-            println!("\n{row:?}");
+            say!("\n{row:?}");
             lines.extend(match row {
                 Row::Rates => rates::measure(self, setup, &load).await?,
                 Row::List => list::measure(self, setup, seed).await?,
@@ -102,7 +102,7 @@ impl EtcdOptions {
     async fn rate(&self, bed: &mut Bed, name: &str, load: &Load) -> Result<Measured, BenchError> {
         tokio::time::sleep(SETTLE).await;
         let measured = bed.run(Protocol::Etcd, self.placement, CONNECTIONS, load).await?;
-        println!("  {name:<15} {}", measured.line());
+        say!("  {name:<15} {}", measured.line());
         if measured.missing > 0 {
             return Err(BenchError::Wrong(format!("{} gets did not find their keys", measured.missing)));
         }

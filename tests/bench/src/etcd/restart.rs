@@ -68,7 +68,7 @@ async fn losses(bed: &mut Bed, load: &Load) -> Result<Losses, BenchError> {
         let (outcome, rolled) = run_during(rolling, links, Arc::clone(&bed.keys), load, &[]).await;
         rolled?;
         let puts = Measured::of(Protocol::Etcd, &outcome, 0);
-        println!("  {:?} {}", bed.cluster.system, puts.line());
+        say!("  {:?} {}", bed.cluster.system, puts.line());
         let events = readers.finish(&bed.keys.journal.close()).await?.deliveries();
         let alive = leased_keys(&channels[0]).await.map_err(|status| failed("counting leases", status))?;
         Ok(Losses { puts, leases: LEASES - alive, events })

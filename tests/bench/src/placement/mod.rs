@@ -81,7 +81,7 @@ impl PlacementOptions {
         if !(LEAST_RANGES..=keys).contains(&ranges) {
             return Err(BenchError::Unable(format!("--ranges must be from {LEAST_RANGES} to {keys}")));
         }
-        println!("seed {seed}");
+        say!("seed {seed}");
         let setup = Setup { ranges, replication: Some(COPIES), ..setup.clone() };
         let load = self.times.load(Workload::Put, PACED_CLIENTS, VALUE, seed);
         let mut results = Results { seed, ranges, ..Results::default() };

@@ -36,7 +36,7 @@ pub struct Figures {
 
 /// Sends `rate` reads and writes per second to each of the first nodes: before, while and after the others join.
 pub async fn measure(setup: &Setup, keys: usize, load: &Load, rate: f64) -> Result<Vec<Figures>, BenchError> {
-    println!("\nrebalance");
+    say!("\nrebalance");
     let mut bed = filled(setup, NODES, keys, load.seed).await?;
     let load = Load { workload: Workload::Mix50, rate: Some(rate * NODES as f64), scatter: true, ..*load };
     let (mut added, mut figures) = (Vec::new(), Vec::new());
@@ -81,14 +81,14 @@ async fn join(cluster: &mut Cluster, added: &[Server]) -> Result<(), BenchError>
 }
 
 fn print(rows: &[Figures]) {
-    println!(
+    say!(
         "\n| moves | s | MiB received | op/s | p50 ms | p99 ms | p99.9 ms | p99 / before | p99 / after | errors |\n|---|{}",
         "--:|".repeat(9)
     );
     let at_rest = [rows.first(), rows.last()].map(|row| row.map_or(0, |row| row.measured.p99_micros));
     for Figures { phase, seconds, received_bytes, measured } in rows {
         let [to_before, to_after] = at_rest.map(|micros| measured.p99_micros as f64 / micros as f64);
-        println!(
+        say!(
             "| {} | {seconds:.1} | {:.0} | {:.0} | {} | {} | {} | {to_before:.2} | {to_after:.2} | {} |",
             format!("{phase:?}").to_lowercase(),
             *received_bytes as f64 / MIB,
@@ -100,6 +100,6 @@ fn print(rows: &[Figures]) {
         );
     }
     for Figures { phase, measured, .. } in rows.iter().filter(|row| row.measured.errors() > 0) {
-        println!("{phase:?}: {}", measured.breakdown());
+        say!("{phase:?}: {}", measured.breakdown());
     }
 }

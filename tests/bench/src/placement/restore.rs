@@ -29,7 +29,7 @@ pub struct Figures {
 
 /// Kills a node that does not lead the system range, and removes it as gone.
 pub async fn measure(setup: &Setup, keys: usize, seed: u64) -> Result<Figures, BenchError> {
-    println!("\nrestore");
+    say!("\nrestore");
     let mut bed = filled(setup, NODES, keys, seed).await?;
     let leader = bed.cluster.settled().await?;
     let lost = (leader + 1) % NODES;
@@ -64,11 +64,11 @@ impl Figures {
     fn print(&self) {
         let Figures { replicas, seconds, disk_seconds, network_seconds, .. } = self;
         let (lost, received) = (self.lost_bytes as f64 / MIB, self.received_bytes as f64 / MIB);
-        println!(
+        say!(
             "\n| replicas lost | MiB lost | MiB received | s | MiB/s | disk s | network s | s / bound |\n|{}",
             "--:|".repeat(8)
         );
-        println!(
+        say!(
             "| {replicas} | {lost:.0} | {received:.0} | {seconds:.2} | {:.0} | {disk_seconds:.2} \
              | {network_seconds:.2} | {:.1} |",
             lost / seconds,

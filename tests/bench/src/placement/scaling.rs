@@ -55,7 +55,7 @@ impl Work {
 
 /// Writes to the leaders of the keys: at `rate` for each node, and in a closed loop.
 pub async fn measure(setup: &Setup, keys: usize, load: &Load, rate: f64) -> Result<Vec<Figures>, BenchError> {
-    println!("\nscaling");
+    say!("\nscaling");
     let mut figures = Vec::new();
     for servers in NODES {
         let mut bed = Bed::start(System::Ours, &Setup { servers, ..setup.clone() }, keys).await?;
@@ -110,7 +110,7 @@ async fn counters(server: &Server) -> Result<[u64; 3], BenchError> {
 }
 
 fn print(rows: &[Figures]) {
-    println!(
+    say!(
         "\nWork per request: of all nodes / of the busiest node.\n\n| load | nodes | writes/s | p99 ms | CPU us \
          | bytes written | log syncs | messages | bytes sent | errors |\n|---|{}",
         "--:|".repeat(9)
@@ -120,7 +120,7 @@ fn print(rows: &[Figures]) {
             Some(rate) => format!("{:.0}/s per node", rate / row.nodes as f64),
             None => format!("{CLIENTS_PER_NODE} clients per node"),
         };
-        println!(
+        say!(
             "| {load} | {} | {:.0} | {} | {} | {} | {} | {} | {} | {} |",
             row.nodes,
             row.measured.operations_per_second,

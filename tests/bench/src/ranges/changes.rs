@@ -42,7 +42,7 @@ pub struct Figures {
 
 /// Sends half of the peak load to random servers: without changes, during splits, and during transfers.
 pub async fn measure(setup: &Setup, protocol: Protocol, load: &Load) -> Result<Vec<Figures>, BenchError> {
-    println!("\nchanges");
+    say!("\nchanges");
     let mut bed = Bed::start(System::Ours, setup, KEYS).await?;
     bed.fill(load.value_bytes, load.seed).await?;
     let load = Load { scatter: true, ..*load };
@@ -59,7 +59,7 @@ pub async fn measure(setup: &Setup, protocol: Protocol, load: &Load) -> Result<V
         bed.cluster.alive()?;
         let (changes, measured) = (changes?, Measured::of(protocol, &outcome, leader));
         let name = format!("{phase:?} ({changes})");
-        println!("  {name:<15} {}  max {} ms", measured.line(), as_millis(measured.max_micros));
+        say!("  {name:<15} {}  max {} ms", measured.line(), as_millis(measured.max_micros));
         figures.push(Figures { phase, changes, rate, measured });
     }
     bed.cluster.stop().await;

@@ -20,7 +20,7 @@ pub struct Figures {
 
 /// Writes keys to all ranges, and then watches the servers for `time`.
 pub async fn measure(setup: &Setup, time: Duration, seed: u64) -> Result<Figures, BenchError> {
-    println!("\nidle");
+    say!("\nidle");
     let mut bed = Bed::start(System::Ours, setup, KEYS).await?;
     bed.fill(VALUE, seed).await?;
     let pids = bed.cluster.pids();
@@ -33,9 +33,9 @@ pub async fn measure(setup: &Setup, time: Duration, seed: u64) -> Result<Figures
     let seconds = start.elapsed().as_secs_f64();
     bed.cluster.alive()?;
     let resting = Ranges::of(&bed.cluster)?.list().await?.iter().filter(|range| range.resting).count();
-    println!("  {resting} of {} ranges rest", setup.ranges);
+    say!("  {resting} of {} ranges rest", setup.ranges);
     for usage in &servers {
-        println!(
+        say!(
             "  {:.1} % of a core, VmRSS {} MiB, RssAnon {} MiB, peak RSS {} MiB, {:.0} B/s written",
             100.0 * Duration::from_micros(usage.cpu_micros).as_secs_f64() / seconds,
             usage.rss_bytes >> 20,

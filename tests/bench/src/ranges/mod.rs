@@ -75,7 +75,7 @@ impl RangesOptions {
     /// # Errors
     /// Fails if a cluster does not start or cannot be split.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
-        println!("seed {seed}");
+        say!("seed {seed}");
         let mut results = Results { seed, ranges: setup.ranges, ..Results::default() };
         let protocol = if self.batch { Protocol::Batch } else { Protocol::Unary };
         let load = self.times.load(Workload::Mix50, 64, VALUE, seed);

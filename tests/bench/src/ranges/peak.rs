@@ -44,7 +44,7 @@ pub async fn measure(
     share: Option<f64>,
 ) -> Result<Vec<Figures>, BenchError> {
     let row = Row::of_curve(load.workload, load.clients);
-    println!("\n{}", row.name());
+    say!("\n{}", row.name());
     // Dropped after the servers, because only an empty cgroup can be removed.
     let mut quotas = Vec::new();
     let (mut beds, mut figures) = (Vec::new(), Vec::new());
@@ -67,7 +67,7 @@ pub async fn measure(
     for _ in 0..rounds {
         for (bed, figures) in beds.iter_mut().zip(&mut figures) {
             let measured = bed.run(protocol, Placement::Leader, row.connections(protocol), load).await?;
-            println!("  {:<12} {}", figures.side, measured.line());
+            say!("  {:<12} {}", figures.side, measured.line());
             figures.runs.push(measured);
             tokio::time::sleep(SETTLE).await;
         }
@@ -77,10 +77,7 @@ pub async fn measure(
     for side in &mut figures {
         side.ratio = Spread::of(rates(side).iter().zip(&base).map(|(rate, base)| rate / base));
         let (Spread { median, least, most }, rate) = (side.ratio, Spread::of(rates(side)).median);
-        println!(
-            "{}, {}: {rate:.0} op/s, {median:.2} x one range ({least:.2}-{most:.2})",
-            side.row, side.side
-        );
+        say!("{}, {}: {rate:.0} op/s, {median:.2} x one range ({least:.2}-{most:.2})", side.row, side.side);
     }
     for bed in beds {
         bed.cluster.stop().await;

@@ -34,7 +34,7 @@ pub async fn measure(setup: &Setup, time: Duration) -> Result<Line, BenchError> 
         world.cluster.alive()?;
     }
     let elections = terms(&world, &ranges).await?.saturating_sub(before);
-    println!("  {elections} new terms, {written} puts, {failed} failed");
+    say!("  {elections} new terms, {written} puts, {failed} failed");
     let name = format!("elections in {} s at {} ms", time.as_secs(), ROUND_TRIP.as_millis());
     Ok(Line::new(name, elections as f64).target(Target::AtMost(0.0)))
 }

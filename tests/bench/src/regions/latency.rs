@@ -177,6 +177,6 @@ async fn median(
         return Err(failed(name)(format!("no call succeeded:{failures}")));
     }
     let [p50, p99] = [0.5, 0.99].map(|quantile| latencies.value_at_quantile(quantile) as f64 / 1000.0);
-    println!("  {name:<70} p50 {p50:6.1} p99 {p99:6.1} ms of {:6} calls{failures}", latencies.len());
+    say!("  {name:<70} p50 {p50:6.1} p99 {p99:6.1} ms of {:6} calls{failures}", latencies.len());
     Ok(p50)
 }

@@ -33,7 +33,7 @@ pub async fn measure(setup: &Setup, tries: usize) -> Result<Line, BenchError> {
         let start = Instant::now();
         write(&client).await?;
         let took = start.elapsed();
-        println!("  try {number}: a client in C writes again after {:.2} s", took.as_secs_f64());
+        say!("  try {number}: a client in C writes again after {:.2} s", took.as_secs_f64());
         longest = longest.max(took);
         if number < tries {
             for (_, server) in lost {

@@ -72,7 +72,7 @@ impl RegionsOptions {
         let seconds = Duration::from_secs_f64;
         let mut lines = Vec::new();
         for part in &self.only {
-            println!("\n{part:?}");
+            say!("\n{part:?}");
             match part {
                 Part::Latency => {
                     let with_etcd = !self.without_etcd;

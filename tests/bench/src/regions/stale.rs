@@ -50,7 +50,7 @@ pub async fn measure(setup: &Setup, time: Duration) -> Result<Line, BenchError> 
     let stayed = times.iter().filter(|(_, took)| has_stayed(*took)).count();
     world.cluster.alive()?;
     puts.join_all().await.into_iter().try_for_each(|put| put.map(drop)).map_err(failed("a put"))?;
-    println!("  {stayed} of {count} gets were answered faster than a trip to another region");
+    say!("  {stayed} of {count} gets were answered faster than a trip to another region");
     let percent = 100.0 * stayed as f64 / count;
     Ok(Line::new("stale gets that stay in the reader's region, %", percent)
         .target(Target::AtLeast(TARGET_PERCENT)))
@@ -72,6 +72,6 @@ fn print_runs(times: &[(u32, Option<Duration>)]) {
     let runs = times.chunk_by(|one, next| has_stayed(one.1) == has_stayed(next.1));
     for run in runs.filter(|run| !has_stayed(run[0].1)).take(SHOWN_RUNS) {
         let ((number, first), (_, last)) = (run[0], run[run.len() - 1]);
-        println!("  at {:.2?}: {} gets, from {first:.0?} to {last:.0?}", INTERVAL * number, run.len());
+        say!("  at {:.2?}: {} gets, from {first:.0?} to {last:.0?}", INTERVAL * number, run.len());
     }
 }

@@ -38,7 +38,7 @@ impl World {
         ranges.split(splits).await?;
         ranges.set_regions(layout(NODES, rules)).await?;
         world.cluster.follows_rules().await?;
-        println!("  the rules are met after {:.0} s", start.elapsed().as_secs_f64());
+        say!("  the rules are met after {:.0} s", start.elapsed().as_secs_f64());
         Ok(world)
     }
 

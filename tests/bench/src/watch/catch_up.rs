@@ -41,7 +41,7 @@ pub async fn measure(setup: &Setup, keys: usize, seed: u64) -> Result<Vec<Line>,
             (Opening { server: Some(follower), after: Some(after), ..Opening::default() }, Instant::now());
         let history = Readers::open(&bed.cluster, opening, 1).await?.finish(&missed).await?;
         let seconds = (history.last_delivery - start).as_secs_f64();
-        println!("  {} events in {seconds:.2} s", history.deliveries());
+        say!("  {} events in {seconds:.2} s", history.deliveries());
         let name = format!("catching up on {} changes in {keys} keys, on a follower: s", missed.len());
         lines.push(Line::new(name, seconds).target(Target::AtMost(TARGET_SECONDS)));
     }

@@ -58,7 +58,7 @@ async fn run(bed: &mut Bed, load: &Load) -> Result<f64, BenchError> {
     let rate = history.deliveries() as f64 / seconds;
     // Near a whole core, the figure is that of the load generator.
     let cores = Usage::of(std::process::id()).since(before).cpu_micros as f64 / 1e6 / seconds;
-    println!(
+    say!(
         "  {system:?} {rate:9.0} events/s: {} puts in {seconds:.1} s, read with {cores:.2} cores{}",
         writes.len(),
         list_failures(&outcome.recorder.failures),

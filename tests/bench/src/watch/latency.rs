@@ -67,6 +67,6 @@ async fn run(
         }
     }
     let [p50, p99] = [0.5, 0.99].map(|quantile| as_millis(times.value_at_quantile(quantile)));
-    println!("  {:<15} {:9} events p50 {p50:>6} p99 {p99:>7} ms", "", times.len());
+    say!("  {:<15} {:9} events p50 {p50:>6} p99 {p99:>7} ms", "", times.len());
     Ok(times)
 }

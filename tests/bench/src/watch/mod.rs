@@ -85,11 +85,11 @@ impl WatchOptions {
     /// # Errors
     /// Fails if a cluster does not start, a watch breaks or gets wrong events, or a lease ends early.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
-        println!("seed {seed}");
+        say!("seed {seed}");
         let load = self.times.load(Workload::Put, CLIENTS, VALUE, seed);
         let mut lines = Vec::new();
         for row in &self.only {
-            println!("\n{row:?}");
+            say!("\n{row:?}");
             lines.extend(match row {
                 Row::Puts => puts::without_watches(setup, &load, self.runs).await?,
                 Row::Latency => latency::measure(setup, &load, self.runs).await?,
@@ -110,7 +110,7 @@ impl WatchOptions {
 async fn put(bed: &mut Bed, name: &str, load: &Load) -> Result<Measured, BenchError> {
     tokio::time::sleep(SETTLE).await;
     let measured = bed.run(unary(bed.cluster.system), Placement::Leader, CONNECTIONS, load).await?;
-    println!("  {name:<15} {}", measured.line());
+    say!("  {name:<15} {}", measured.line());
     Ok(measured)
 }
 
