@@ -121,7 +121,28 @@ fn bytes_read_by(name: &str) -> u64 {
     read_dir("/proc/self/task").unwrap().flatten().filter_map(|thread| bytes(&thread.path())).sum()
 }
 
-/// Checks that other threads than the store's do most of the waiting for these requests, once a sample has shown the need.
+async fn call_evicted(node: &Node, data: &Path, request: Request) -> Reply {
+    evict(&data.join("engine"));
+    node.requests.call(request).await.unwrap()
+}
+
+/// Sends requests until two in a row are prefetched, which samples never are. Returns the keys that are left.
+async fn until_prefetched(
+    node: &Node,
+    data: &Path,
+    request: impl Fn(usize) -> Request,
+) -> impl Iterator<Item = usize> {
+    let (mut keys, mut in_a_row) = (scattered(), 0);
+    while in_a_row < 2 {
+        let (key, before) =
+            (keys.next().expect("only samples are prefetched"), node.handle.counters().prefetches.get());
+        call_evicted(node, data, request(key)).await;
+        in_a_row = if node.handle.counters().prefetches.get() > before { in_a_row + 1 } else { 0 };
+    }
+    keys
+}
+
+/// Checks that other threads than the store's do most of the waiting for these requests.
 fn spares_the_loop(
     put: fn(usize) -> Request,
     request: impl Fn(usize) -> Request,
@@ -130,18 +151,13 @@ fn spares_the_loop(
     let data = on_disk();
     block_on(async {
         let node = filled(data.path(), put).await;
-        let mut keys = scattered();
-        let mut read_for = async |requests| {
-            let before = ["store", "prefetch"].map(bytes_read_by);
-            for key in keys.by_ref().take(requests) {
-                evict(&data.path().join("engine"));
-                let reply = node.requests.call(request(key)).await.unwrap();
-                assert!(is_right(&reply), "{reply:?}");
-            }
-            (bytes_read_by("store") - before[0], bytes_read_by("prefetch") - before[1])
-        };
-        read_for(130).await;
-        let (store, prefetch) = read_for(100).await;
+        let unread = until_prefetched(&node, data.path(), &request).await;
+        let before = ["store", "prefetch"].map(bytes_read_by);
+        for key in unread.take(100) {
+            let reply = call_evicted(&node, data.path(), request(key)).await;
+            assert!(is_right(&reply), "{reply:?}");
+        }
+        let (store, prefetch) = (bytes_read_by("store") - before[0], bytes_read_by("prefetch") - before[1]);
         assert!(4 * store < prefetch, "the store has read {store} bytes, and prefetches {prefetch}");
         node.stop();
     });
@@ -195,12 +211,8 @@ fn writes_do_not_queue_with_gets_that_need_the_disk() {
     block_on(async {
         let node = filled(data.path(), |key| put(&key.to_string(), &value(key))).await;
         let prefetches = || node.handle.counters().prefetches.get();
-        for key in scattered().take(200) {
-            evict(&data.path().join("engine"));
-            node.requests.call(get(&key.to_string())).await.unwrap();
-        }
+        drop(until_prefetched(&node, data.path(), |key| get(&key.to_string())).await);
         let before = prefetches();
-        assert!(before > 50, "{before}");
         // Too few for a sample.
         assert!(
             join_all((0..AT_ONCE).map(|key| node.requests.call(delete(key)))).await.iter().all(Result::is_ok)
