@@ -24,12 +24,16 @@ use super::watchdog::Pulse;
 pub(crate) const POOL_THREADS: usize = 16;
 /// Reads and writes have a pool each.
 pub(super) const THREADS: usize = 2 * POOL_THREADS;
-/// One in so many requests is a sample. All are prefetched while more than that part of the lookups needs the disk.
+/// One in so many requests is a sample.
 const PART: usize = 64;
+/// All reads are prefetched while more than one in so many of their lookups needs the disk.
+const READ_CREDIT: usize = 64;
+/// The same for writes, whose prefetch costs more CPU time.
+const WRITE_CREDIT: usize = 16;
 /// The thread of a pool that gets all samples, and judges by its own reads. Only one does, as that takes an open file.
 const SAMPLER: usize = 0;
 /// After this many lookups of that thread without the disk, only samples are left.
-const MAX_CREDIT: usize = 3 * PART;
+const MAX_CREDIT: usize = 3 * READ_CREDIT;
 
 /// The way from clients to the inbox.
 pub(crate) struct Prefetcher {
@@ -47,18 +51,20 @@ struct Pool {
     requests: AtomicUsize,
     /// Whether all requests are prefetched.
     is_on: AtomicBool,
+    /// How many prefetches one read from the disk pays for.
+    credit_per_read: usize,
 }
 
 impl Pool {
-    fn new() -> Self {
+    fn new(credit_per_read: usize) -> Self {
         let (requests, is_on) = Default::default();
-        Self { queues: std::array::from_fn(|_| Queue::new()), requests, is_on }
+        Self { queues: std::array::from_fn(|_| Queue::new()), requests, is_on, credit_per_read }
     }
 }
 
 impl Prefetcher {
     pub(super) fn new(inbox: Arc<Inbox>) -> Self {
-        Self { inbox, reads: Pool::new(), writes: Pool::new() }
+        Self { inbox, reads: Pool::new(READ_CREDIT), writes: Pool::new(WRITE_CREDIT) }
     }
 
     /// Like [`Inbox::push`], but the loop may only get the request after a prefetch.
@@ -102,8 +108,11 @@ impl Prefetcher {
             }
             if thread == SAMPLER {
                 let used_disk = std::mem::replace(&mut read, disk_bytes()) != read;
-                credit =
-                    if used_disk { (credit + PART).min(MAX_CREDIT) } else { credit.saturating_sub(lookups) };
+                credit = if used_disk {
+                    (credit + pool.credit_per_read).min(MAX_CREDIT)
+                } else {
+                    credit.saturating_sub(lookups)
+                };
                 pool.is_on.store(credit > 0, Ordering::Relaxed);
             }
         }
@@ -134,7 +143,8 @@ impl DiskSampler {
         let Some(statistics) = is_sample.then(io_statistics).flatten() else { return get() };
         let (before, found) = (bytes_read_from_disks(&statistics), get());
         let used_disk = bytes_read_from_disks(&statistics) != before;
-        let credit = if used_disk { PART } else { self.credit.load(Ordering::Relaxed).saturating_sub(1) };
+        let credit =
+            if used_disk { READ_CREDIT } else { self.credit.load(Ordering::Relaxed).saturating_sub(1) };
         self.credit.store(credit, Ordering::Relaxed);
         found
     }
