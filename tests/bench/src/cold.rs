@@ -138,7 +138,7 @@ impl ColdOptions {
         seeds: &mut SmallRng,
     ) -> Result<Vec<Side>, BenchError> {
         say!("\n{api:?}, {workload:?}");
-        let side = |(program, _): &(_, _)| Side { api, workload, program: *program, runs: Vec::new() };
+        let side = |&(program, _): &(_, _)| Side { api, workload, program, runs: Vec::new() };
         let mut sides: Vec<_> = beds.iter().map(side).collect();
         for _ in 0..self.runs {
             // With the seed of an earlier run, the keys would be in the cache.
