@@ -14,7 +14,6 @@ const MAX_KEYS: usize = 64;
 const SCAN_BYTES: usize = 64 << 10;
 
 /// A read of the engine.
-#[derive(PartialEq, Eq, Debug)]
 pub(super) enum Lookup {
     /// The newest version of a key.
     Key(Bytes),
