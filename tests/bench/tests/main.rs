@@ -16,3 +16,18 @@ fn a_closed_output_is_an_error_and_no_panic() {
         (Some(1), "kvbench: cannot print the results: broken pipe\n")
     );
 }
+
+#[test]
+fn a_restore_reports_the_bytes_that_were_copied() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let json = folder.path().join("results.json");
+    let mut kvbench = Command::new(env!("CARGO_BIN_EXE_kvbench"));
+    kvbench.args(["placement", "--only=restore", "--ranges=8", "--mebibytes=2", "--json"]).arg(&json);
+    let ended = kvbench.arg("--folder").arg(folder.path().join("data")).output().unwrap();
+    assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+    let results: serde_json::Value = serde_json::from_slice(&std::fs::read(json).unwrap()).unwrap();
+    let [lost, received] =
+        ["lost_bytes", "received_bytes"].map(|name| results["restore"][name].as_u64().unwrap());
+    // Random values do not compress, but the metrics may not show the last copies yet.
+    assert!(lost > 0 && received >= lost / 2, "lost {lost} bytes, received {received}");
+}

@@ -58,8 +58,3 @@ pub async fn has_received_snapshot(system: System, server: &Server) -> bool {
     }
     true
 }
-
-/// Returns the snapshot bytes that a node has received since its last start. They can be a second old.
-pub async fn received_by(node: &Server) -> u64 {
-    node.metric("kvcluster_snapshot_received_bytes_total").await.unwrap_or_default()
-}

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::applied::received_by;
 use super::table::Column;
 use super::{Columns, Data, LIMIT};
 use crate::bed::{Bed, Placement};
@@ -74,7 +73,7 @@ pub async fn measure(setup: &Setup, data: Data, killed: bool) -> Result<Loaded, 
         during: Measured::of(Protocol::Unary, &outcome, leader),
         seconds: outcome.elapsed.as_secs_f64(),
         received_before_bytes: received?,
-        received_bytes: received_by(&learner).await,
+        received_bytes: learner.received_bytes().await,
     };
     learner.stop().await;
     bed.cluster.stop().await;
@@ -106,7 +105,7 @@ async fn until_caught_up(cluster: &mut Cluster, learner: &mut Server, node: u64)
 async fn interrupt(learner: &mut Server, bytes: u64) -> Result<u64, BenchError> {
     let start = Instant::now();
     loop {
-        let received = received_by(learner).await;
+        let received = learner.received_bytes().await;
         if received >= bytes {
             learner.kill().await;
             learner.restart()?;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::applied::{applied, has_received_snapshot, received_by, until_applied};
+use super::applied::{applied, has_received_snapshot, until_applied};
 use super::table::Column;
 use super::{Columns, Data, LIMIT};
 use crate::bed::{Bed, Placement};
@@ -62,7 +62,7 @@ pub async fn measure(setup: &Setup, data: Data) -> Result<Returning, BenchError>
     until_applied(System::Ours, member, all, || ()).await?;
     let seconds = start.elapsed().as_secs_f64();
     let received_bytes =
-        if has_received_snapshot(System::Ours, member).await { received_by(member).await } else { 0 };
+        if has_received_snapshot(System::Ours, member).await { member.received_bytes().await } else { 0 };
     bed.cluster.stop().await;
     Ok(Returning { seconds, received_bytes, received_share: received_bytes as f64 / data.bytes() as f64 })
 }

@@ -93,6 +93,11 @@ impl Server {
         value.trim().parse::<f64>().ok().map(|value| value as u64)
     }
 
+    /// Returns the snapshot bytes that a kv-node has received since its last start. They can be a second old.
+    pub async fn received_bytes(&self) -> u64 {
+        self.metric("kvcluster_snapshot_received_bytes_total").await.unwrap_or_default()
+    }
+
     /// Checks that the server is still running.
     ///
     /// # Errors

@@ -110,6 +110,5 @@ async fn filled(setup: &Setup, servers: usize, keys: usize, seed: u64) -> Result
 
 /// Returns the snapshot bytes that these servers have received.
 async fn received(servers: &[Server]) -> u64 {
-    let counts = servers.iter().map(|server| server.metric(System::Ours.snapshot_metric()));
-    join_all(counts).await.into_iter().flatten().sum()
+    join_all(servers.iter().map(Server::received_bytes)).await.into_iter().sum()
 }
