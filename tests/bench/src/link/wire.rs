@@ -1,7 +1,7 @@
 //! A minimal gRPC client directly on top of HTTP/2. The load generator shares the cores with the servers, and with a
 //! more expensive client, half of what a call costs the server would go unnoticed.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -11,7 +11,6 @@ use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderMap, Method, Request, Response, Uri};
 use prost::Message;
 use tokio::net::TcpStream;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::gathered::Gathered;
@@ -34,6 +33,15 @@ struct Shared {
     authority: Authority,
     tls: Option<Arc<tls::Client>>,
     open: Mutex<Option<SendRequest<Bytes>>>,
+    /// Lets one call at a time connect. Calls on an open connection must not take it: it passes from task to task in
+    /// order, so on a busy thread, a queue that has formed once can grow for seconds.
+    connecting: tokio::sync::Mutex<()>,
+}
+
+impl Shared {
+    fn open(&self) -> MutexGuard<'_, Option<SendRequest<Bytes>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Wire {
@@ -46,7 +54,8 @@ impl Wire {
             address: address.to_owned(),
             reason: error.to_string(),
         })?;
-        Ok(Wire(Arc::new(Shared { authority, tls: tls.cloned(), open: Mutex::new(None) })))
+        let (open, connecting) = Default::default();
+        Ok(Wire(Arc::new(Shared { authority, tls: tls.cloned(), open, connecting })))
     }
 
     /// Makes a unary call to the method `path`, such as `/package.Service/Method`.
@@ -119,13 +128,17 @@ impl Wire {
     }
 
     async fn sender(&self) -> Result<SendRequest<Bytes>, Failure> {
-        let mut open = self.0.open.lock().await;
-        if let Some(sender) = &*open {
-            return Ok(sender.clone());
+        let open = || self.0.open().clone();
+        if let Some(sender) = open() {
+            return Ok(sender);
+        }
+        let _turn = self.0.connecting.lock().await;
+        if let Some(sender) = open() {
+            return Ok(sender);
         }
         let connecting = connect(&self.0);
         let sender = timeout(CONNECT, connecting).await.unwrap_or(Err("unavailable"))?;
-        Ok(open.insert(sender).clone())
+        Ok(self.0.open().insert(sender).clone())
     }
 }
 
@@ -148,7 +161,7 @@ async fn connect(shared: &Arc<Shared>) -> Result<SendRequest<Bytes>, Failure> {
         // The error, if any, is also returned to the calls in flight.
         let _ = connection.await;
         if let Some(shared) = shared.upgrade() {
-            *shared.open.lock().await = None;
+            *shared.open() = None;
         }
     });
     Ok(sender)
@@ -178,6 +191,8 @@ fn broken(_: h2::Error) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use std::task::{Context, Waker};
+
     use proto::v1::{GetRequest, GetResponse, PutRequest, PutResponse};
 
     use super::*;
@@ -196,6 +211,23 @@ mod tests {
         }
         let unknown = wire.call::<GetResponse>("/kvcluster.v1.Kv/Nothing", &GetRequest::default()).await;
         assert_eq!(unknown, Err("unimplemented"));
+    }
+
+    #[tokio::test]
+    async fn calls_on_an_open_connection_do_not_wait_for_each_other() {
+        let wire = Wire::new(&StandIn::default().serve().await, None).unwrap();
+        let request = GetRequest::default();
+        let get = || Box::pin(wire.call::<GetResponse>("/kvcluster.v1.Kv/Get", &request));
+        let (mut connecting, mut waiting) = (get(), get());
+        for call in [&mut connecting, &mut waiting] {
+            assert!(call.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        }
+        connecting.await.unwrap();
+        timeout(Duration::from_secs(10), get())
+            .await
+            .expect("it waits for a call that gets no turn")
+            .unwrap();
+        waiting.await.unwrap();
     }
 
     #[tokio::test]
