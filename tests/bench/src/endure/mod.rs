@@ -27,6 +27,9 @@ pub struct EndureOptions {
     /// Systems to measure.
     #[arg(long, value_delimiter = ',', default_value = "ours", value_parser = listed::<System>())]
     systems: Vec<System>,
+    /// Write through the Rust client, whose sessions record each write, instead of the bare stream.
+    #[arg(long)]
+    sessions: bool,
     /// Path of another kv-node to compare with.
     #[arg(long)]
     other: Option<PathBuf>,

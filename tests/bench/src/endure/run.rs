@@ -109,7 +109,12 @@ impl Run {
         // Each client counts on from the seed. With the same one, gets would ask for the keys of the first puts.
         let mut seeds = (0..).step_by(CLIENTS).map(|offset| seed.wrapping_add(offset));
         let mut run = async |bed: &mut Bed, workload, measure| {
-            run(bed, workload, measure, seeds.next().unwrap_or(seed)).await
+            let protocol = match system {
+                System::Etcd => Protocol::Etcd,
+                System::Ours if options.sessions && workload == Workload::Put => Protocol::Client,
+                System::Ours => Protocol::Batch,
+            };
+            run(bed, protocol, workload, measure, seeds.next().unwrap_or(seed)).await
         };
         let short = interval.min(GETS);
         let mut bed = Bed::start(system, &setup, keys).await?;
@@ -200,14 +205,11 @@ fn line(seconds: f64, operations: &str, measured: &Measured, columns: &str) -> S
 
 async fn run(
     bed: &mut Bed,
+    protocol: Protocol,
     workload: Workload,
     measure: Duration,
     seed: u64,
 ) -> Result<Measured, BenchError> {
-    let protocol = match bed.cluster.system {
-        System::Etcd => Protocol::Etcd,
-        System::Ours => Protocol::Batch,
-    };
     let load = Load {
         // Reads fill the cache first. All writes have to count.
         warm_up: if workload == Workload::Put { Duration::ZERO } else { measure / 2 },
