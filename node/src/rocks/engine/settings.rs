@@ -4,17 +4,13 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
-use store::storage::key::filter_prefix;
+use store::storage::key::{filter_prefix, is_range_state};
 
 use super::pacing;
 use crate::disk::Cause;
 use crate::rocks::database;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
 
-/// A table is compacted if it has about this many removals in a row, which scans would have to skip. A single value ends
-/// the row: a sweep beside writers leaves very few between its removals, and each flush would rewrite the whole next
-/// level. This must be a multiple of 128, or RocksDB rounds its window up and so tolerates some values.
-const REMOVALS_IN_A_ROW: usize = 76 * 128;
 /// The least size of a shard of the cache, in bytes. A whole filter can take several megabytes, and one that does not fit
 /// into its shard is read again for every get.
 const SHARD: usize = 32 << 20;
@@ -93,8 +89,23 @@ impl EngineSettings {
         levels[..2].fill(DBCompressionType::None);
         options.set_compression_per_level(&levels);
         // The share of removals in a table says nothing about the space that they free: see `early`.
-        options.add_compact_on_deletion_collector_factory(REMOVALS_IN_A_ROW, REMOVALS_IN_A_ROW, 0.0);
+        compaction_trigger::add::<SlowScans>(&mut options);
         Ok(options)
+    }
+}
+
+/// Compacts a table at once if scans would have to skip a long row of its removals. In the youngest level, that rewrites
+/// the whole next one, so it must not happen after every flush.
+struct SlowScans;
+
+impl compaction_trigger::Rule for SlowScans {
+    /// A sweep beside writers causes no compaction, because it leaves a few values between its removals.
+    const REMOVALS: usize = 10_000;
+
+    /// Every write of a session removes the record of an earlier one, and transactions remove their locks and commit
+    /// records. These keys rise steadily, so each flush has long rows of them. But no request scans them.
+    fn counts(key: &[u8]) -> bool {
+        !is_range_state(key)
     }
 }
 
@@ -137,19 +148,30 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
 #[cfg(test)]
 mod tests {
     use rocksdb::WriteBatch;
+    use store::storage::key::{Local, etcd, local, version};
+    use store::types::{FIRST_RANGE, Timestamp};
     use tempfile::TempDir;
 
     use super::*;
     use crate::rocks::database::Database;
 
-    /// Returns whether RocksDB wants to compact a table of 100,000 entries, in which these are removals.
-    fn is_compacted(is_removal: impl Fn(u32) -> bool) -> bool {
+    /// Returns whether RocksDB wants to compact a table of 100,000 versions, of which these are removals.
+    fn is_compacted(is_removal: impl Fn(u64) -> bool) -> bool {
+        is_compacted_with(user, is_removal)
+    }
+
+    fn user(number: u64) -> Vec<u8> {
+        version(&number.to_be_bytes(), Timestamp(1))
+    }
+
+    /// The same with other keys.
+    fn is_compacted_with(key: fn(u64) -> Vec<u8>, is_removal: impl Fn(u64) -> bool) -> bool {
         let folder = TempDir::new().unwrap();
         let options = EngineSettings::default().options().unwrap();
         let database = Database::open_idle(folder.path(), options).unwrap();
         let mut batch = WriteBatch::default();
-        for key in 0..100_000_u32 {
-            if is_removal(key) { batch.delete(key.to_be_bytes()) } else { batch.put(key.to_be_bytes(), []) }
+        for number in 0..100_000 {
+            if is_removal(number) { batch.delete(key(number)) } else { batch.put(key(number), []) }
         }
         database.db.write(batch).unwrap();
         database.db.flush().unwrap();
@@ -166,6 +188,28 @@ mod tests {
     #[test]
     fn many_removals_in_a_row_cause_a_compaction() {
         assert!(is_compacted(|key| (777..10_777).contains(&key)));
+        assert!(!is_compacted(|key| (777..10_776).contains(&key)));
+    }
+
+    #[test]
+    fn sessions_and_transactions_cause_no_compaction() {
+        let keys: [fn(u64) -> Vec<u8>; 4] = [
+            |number| local(FIRST_RANGE, Local::SessionWrite(Timestamp(1), number)),
+            |id| local(FIRST_RANGE, Local::Session(Timestamp(id))),
+            |id| local(FIRST_RANGE, Local::Lock(Timestamp(id))),
+            |id| local(FIRST_RANGE, Local::Commit(Timestamp(id))),
+        ];
+        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 99_000)), [false; 4]);
+    }
+
+    #[test]
+    fn removals_in_the_tables_of_the_etcd_keyspace_cause_a_compaction() {
+        let keys: [fn(u64) -> Vec<u8>; 3] = [
+            |number| etcd::attachment(1, &number.to_be_bytes()),
+            |number| etcd::index(&user(number)),
+            |event| etcd::history(Timestamp(event)),
+        ];
+        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 10_000)), [true; 3]);
     }
 
     #[test]
