@@ -4,7 +4,7 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
-use store::storage::key::{filter_prefix, is_range_state};
+use store::storage::key::{Tag, etcd, filter_prefix};
 
 use super::pacing;
 use crate::disk::Cause;
@@ -102,10 +102,10 @@ impl compaction_trigger::Rule for SlowScans {
     /// A sweep beside writers causes no compaction, because it leaves a few values between its removals.
     const REMOVALS: usize = 10_000;
 
-    /// Every write of a session removes the record of an earlier one, and transactions remove their locks and commit
-    /// records. These keys rise steadily, so each flush has long rows of them. But no request scans them.
+    /// Most range-local keys are removed in the order of their creation, so each flush has long rows of them: records
+    /// of sessions, locks, commit records, and the history of the etcd keyspace. But no request scans where they were.
     fn counts(key: &[u8]) -> bool {
-        !is_range_state(key)
+        key.first() != Some(&(Tag::Local as u8)) || etcd::is_listed(key)
     }
 }
 
@@ -148,7 +148,7 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
 #[cfg(test)]
 mod tests {
     use rocksdb::WriteBatch;
-    use store::storage::key::{Local, etcd, local, version};
+    use store::storage::key::{Local, local, version};
     use store::types::{FIRST_RANGE, Timestamp};
     use tempfile::TempDir;
 
@@ -203,13 +203,15 @@ mod tests {
     }
 
     #[test]
-    fn removals_in_the_tables_of_the_etcd_keyspace_cause_a_compaction() {
-        let keys: [fn(u64) -> Vec<u8>; 3] = [
-            |number| etcd::attachment(1, &number.to_be_bytes()),
-            |number| etcd::index(&user(number)),
-            |event| etcd::history(Timestamp(event)),
-        ];
-        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 10_000)), [true; 3]);
+    fn a_sweep_of_the_history_causes_no_compaction() {
+        assert!(!is_compacted_with(|event| etcd::history(Timestamp(event)), |event| event < 50_000));
+    }
+
+    #[test]
+    fn removals_that_lists_of_etcd_have_to_skip_cause_a_compaction() {
+        let keys: [fn(u64) -> Vec<u8>; 2] =
+            [|number| etcd::attachment(1, &number.to_be_bytes()), |number| etcd::index(&user(number))];
+        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 10_000)), [true; 2]);
     }
 
     #[test]

@@ -41,6 +41,13 @@ pub fn swept_span() -> Span {
     Span { start: local(FIRST_RANGE, Local::EtcdSwept), ..keyspace_span() }
 }
 
+/// Returns whether a key is in one of the tables that requests scan at any place: the attachments or the index. The
+/// history is only scanned above what has been swept.
+#[must_use]
+pub fn is_listed(engine_key: &[u8]) -> bool {
+    [ATTACHMENTS, INDEX].into_iter().any(|table| engine_key.starts_with(&prefix(table)))
+}
+
 /// Returns the key that says that a key has a lease.
 #[must_use]
 pub fn attachment(lease: i64, key: &[u8]) -> Vec<u8> {

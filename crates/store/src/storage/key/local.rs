@@ -227,14 +227,6 @@ pub fn leased_key(engine_key: &[u8]) -> Option<&[u8]> {
     untagged(engine_key, Tag::Local).ok()?.get(size_of::<RangeId>()..)?.strip_prefix(&[LEASES])
 }
 
-/// Returns whether a key is range-local, but not in a table of the etcd keyspace. Such keys are only scanned when a range
-/// is loaded or copied.
-#[must_use]
-pub fn is_range_state(engine_key: &[u8]) -> bool {
-    let kind = untagged(engine_key, Tag::Local).ok().and_then(|rest| rest.get(size_of::<RangeId>()));
-    kind.is_some_and(|kind| *kind <= ETCD_SWEPT)
-}
-
 /// Returns the span of all range-local state of a range.
 #[must_use]
 pub fn local_span(range: RangeId) -> Span {

@@ -22,8 +22,7 @@ mod value;
 
 pub use error::DecodeError;
 pub use local::{
-    Local, decode_local, holds_span, is_range_state, lease, leased_key, local, local_span,
-    session_writes_span, sessions_span,
+    Local, decode_local, holds_span, lease, leased_key, local, local_span, session_writes_span, sessions_span,
 };
 pub use user::{
     after_versions, decode_version, filter_prefix, seek_version, split_version, user_key, user_span, version,
