@@ -15,6 +15,7 @@ use crate::arguments::{Servers, above_zero, listed, positive};
 use crate::cluster::{Setup, System};
 use crate::error::BenchError;
 use crate::json::save;
+use crate::link::Protocol;
 
 /// Settings of the `endure` command.
 #[derive(Debug, Args)]
@@ -27,9 +28,9 @@ pub struct EndureOptions {
     /// Systems to measure.
     #[arg(long, value_delimiter = ',', default_value = "ours", value_parser = listed::<System>())]
     systems: Vec<System>,
-    /// Write through the Rust client, whose sessions record each write, instead of the bare stream.
-    #[arg(long)]
-    sessions: bool,
+    /// How to write to KvCluster. Gets use the batch stream, unless this is etcd's API.
+    #[arg(long, value_enum, default_value = "batch")]
+    protocol: Protocol,
     /// Path of another kv-node to compare with.
     #[arg(long)]
     other: Option<PathBuf>,
@@ -63,7 +64,8 @@ impl EndureOptions {
     /// Fails if a cluster does not start, or a server exits.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
         say!("seed {seed}");
-        let setup = Setup { splits_by_itself: true, ..setup.clone() };
+        // The keys of etcd's API stay in one range.
+        let setup = Setup { splits_by_itself: self.protocol != Protocol::Etcd, ..setup.clone() };
         let named =
             self.systems.iter().map(|system| (format!("{system:?}").to_lowercase(), *system, setup.clone()));
         let other = self

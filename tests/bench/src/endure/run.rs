@@ -23,7 +23,9 @@ const VALUE: usize = 256;
 /// The size of a key and its value.
 pub(super) const PUT_BYTES: usize = 16 + VALUE;
 /// How long old versions are kept while keys are overwritten.
-pub(super) const RETENTION: Duration = Duration::from_secs(60);
+const RETENTION: Duration = Duration::from_secs(60);
+/// How much longer KvCluster keeps the history of etcd's keys, after it has been compacted.
+const ETCD_GRACE: Duration = Duration::from_secs(60);
 /// New keys are drawn from so many times the overwritten ones, so that few are drawn twice.
 const SPARSE: usize = 50;
 /// The keys that gets on small data ask for.
@@ -43,7 +45,7 @@ pub(super) struct Sample {
     pub(super) seconds: f64,
     pub(super) puts: Measured,
     pub(super) disk_bytes: u64,
-    /// 0 for etcd, and before the first split.
+    /// 0 with etcd's API, and before the first split.
     pub(super) largest_range_bytes: u64,
     /// The new terms of all ranges, including planned transfers. A range only counts after the interval of its split.
     pub(super) elections: u64,
@@ -82,6 +84,8 @@ pub(super) struct Run {
     pub(super) side: String,
     pub(super) servers: usize,
     pub(super) keys: usize,
+    /// How long overwritten versions are kept.
+    pub(super) retention_seconds: u64,
     pub(super) samples: Vec<Sample>,
     /// What the disk has written during the puts, if it tells.
     pub(super) device_bytes: Option<u64>,
@@ -103,21 +107,30 @@ impl Run {
             Part::Overwrite => (options.keys, 30.0),
             Part::Insert => (options.keys.saturating_mul(SPARSE), 10.0),
         };
+        let is_etcd_api = system == System::Etcd || options.protocol == Protocol::Etcd;
+        let (flag, retention) = match (system, is_etcd_api) {
+            (System::Ours, true) => ("etcd-retention", RETENTION + ETCD_GRACE),
+            _ => ("retention", RETENTION),
+        };
         if part == Part::Overwrite {
-            setup.node_arguments.push(format!("--retention={}s", RETENTION.as_secs()));
+            setup.node_arguments.push(format!("--{flag}={}s", RETENTION.as_secs()));
         }
+        let start_bed = async |setup, keys| match is_etcd_api {
+            true => Bed::start_as_etcd(system, setup, keys).await,
+            false => Bed::start(system, setup, keys).await,
+        };
         // Each client counts on from the seed. With the same one, gets would ask for the keys of the first puts.
         let mut seeds = (0..).step_by(CLIENTS).map(|offset| seed.wrapping_add(offset));
         let mut run = async |bed: &mut Bed, workload, measure| {
-            let protocol = match system {
-                System::Etcd => Protocol::Etcd,
-                System::Ours if options.sessions && workload == Workload::Put => Protocol::Client,
-                System::Ours => Protocol::Batch,
+            let protocol = match workload {
+                _ if is_etcd_api => Protocol::Etcd,
+                Workload::Put => options.protocol,
+                _ => Protocol::Batch,
             };
             run(bed, protocol, workload, measure, seeds.next().unwrap_or(seed)).await
         };
         let short = interval.min(GETS);
-        let mut bed = Bed::start(system, &setup, keys).await?;
+        let mut bed = start_bed(&setup, keys).await?;
         let mut terms = Terms::of(bed.cluster.term().await, &ranges(&bed).await?);
         let (start, mut samples) = (Instant::now(), Vec::new());
         let written_before = disk::written(&setup.folder);
@@ -142,7 +155,7 @@ impl Run {
             until_idle(&bed.cluster.pids()).await;
             let large = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
             // In a new cluster, as in `compare`, the data are still in the memtable. That is the fastest case.
-            let mut other = Bed::start(system, &small_setup, FEW_KEYS.min(keys)).await?;
+            let mut other = start_bed(&small_setup, FEW_KEYS.min(keys)).await?;
             other.fill(VALUE, seed).await?;
             let small = run(&mut other, Workload::Get, short).await?.operations_per_second;
             other.cluster.stop().await;
@@ -150,7 +163,8 @@ impl Run {
         }
         bed.cluster.stop().await;
         let gets = Gets { at_once, settled };
-        Ok(Run { part, side: side.to_owned(), servers: setup.servers, keys, samples, device_bytes, gets })
+        let (side, retention_seconds) = (side.to_owned(), retention.as_secs());
+        Ok(Run { part, side, servers: setup.servers, keys, retention_seconds, samples, device_bytes, gets })
     }
 }
 
@@ -188,7 +202,7 @@ impl Sample {
 }
 
 async fn ranges(bed: &Bed) -> Result<Vec<Range>, BenchError> {
-    match bed.cluster.system {
+    match bed.cluster.api {
         System::Etcd => Ok(Vec::new()),
         System::Ours => Ranges::of(&bed.cluster)?.list().await,
     }

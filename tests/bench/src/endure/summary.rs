@@ -1,7 +1,7 @@
 //! The ratios at the end of a long run.
 
 use super::Part;
-use super::run::{Gets, PUT_BYTES, RETENTION, Round, Run, Sample};
+use super::run::{Gets, PUT_BYTES, Round, Run, Sample};
 use crate::measure::Spread;
 
 /// The seconds at the start, and those at the end, whose throughput is compared.
@@ -30,7 +30,7 @@ pub(super) fn render(run: &Run) -> String {
         .device_bytes
         .map_or(String::new(), |bytes| format!("; the disk writes {:.1}", per_byte_put(bytes as f64)));
     let versions = match run.part {
-        Part::Overwrite => puts.min(run.keys as f64 + last * RETENTION.as_secs_f64()),
+        Part::Overwrite => puts.min(run.keys as f64 + last * run.retention_seconds as f64),
         Part::Insert => puts,
     };
     let peak = |figure: fn(&Sample) -> u64| run.samples.iter().map(figure).max().unwrap_or(0) >> 20;
@@ -105,6 +105,7 @@ mod tests {
             side: "ours".to_owned(),
             servers: 3,
             keys: 1_000,
+            retention_seconds: 60,
             samples: (1..).zip([300, 100, 900, 200, 200, 100]).map(sample).collect(),
             device_bytes: Some(3 * 4 * 60 * 1_800 * PUT_BYTES as u64),
             gets: Gets {
