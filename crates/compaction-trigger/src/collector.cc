@@ -1,4 +1,4 @@
-// A collector of table properties that asks for a compaction. RocksDB's C API cannot define one.
+// A collector of table properties that leaves its work to callbacks. RocksDB's C API cannot define one.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,56 +12,55 @@ struct rocksdb_table_properties_collector_factory_t {
 };
 
 // The same as in lib.rs.
-struct Trigger {
-  size_t removals;
-  bool (*counts)(const char* key, size_t length);
+struct Callbacks {
+  void* (*create)(bool is_youngest);
+  void (*add)(void* trigger, const char* key, size_t length, bool is_removal);
+  bool (*is_due)(const void* trigger);
+  void (*destroy)(void* trigger);
 };
 
 namespace {
 
-constexpr const char* kName = "kvcluster.removals_in_a_row";
+constexpr const char* kName = "kvcluster.compaction_trigger";
 
-// Sees the entries of one new table, in order.
 class Collector final : public rocksdb::TablePropertiesCollector {
  public:
-  explicit Collector(Trigger trigger) : trigger_(trigger) {}
+  Collector(Callbacks callbacks, bool is_youngest)
+      : callbacks_(callbacks), trigger_(callbacks.create(is_youngest), callbacks.destroy) {}
 
   rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice& /*value*/, rocksdb::EntryType type,
                              rocksdb::SequenceNumber /*sequence*/, uint64_t /*file_size*/) override {
-    if (!NeedCompact()) {
-      const bool is_in_row = type == rocksdb::kEntryDelete && trigger_.counts(key.data(), key.size());
-      row_ = is_in_row ? row_ + 1 : 0;
-    }
+    callbacks_.add(trigger_.get(), key.data(), key.size(), type == rocksdb::kEntryDelete);
     return rocksdb::Status::OK();
   }
 
-  bool NeedCompact() const override { return row_ >= trigger_.removals; }
+  bool NeedCompact() const override { return callbacks_.is_due(trigger_.get()); }
 
   rocksdb::Status Finish(rocksdb::UserCollectedProperties* /*properties*/) override { return rocksdb::Status::OK(); }
   rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
   const char* Name() const override { return kName; }
 
  private:
-  Trigger trigger_;
-  size_t row_ = 0;
+  Callbacks callbacks_;
+  std::unique_ptr<void, void (*)(void*)> trigger_;
 };
 
 class Factory final : public rocksdb::TablePropertiesCollectorFactory {
  public:
-  explicit Factory(Trigger trigger) : trigger_(trigger) {}
+  explicit Factory(Callbacks callbacks) : callbacks_(callbacks) {}
 
-  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context /*context*/) override {
-    return new Collector(trigger_);
+  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context context) override {
+    return new Collector(callbacks_, context.level_at_creation == 0);
   }
 
   const char* Name() const override { return kName; }
 
  private:
-  Trigger trigger_;
+  Callbacks callbacks_;
 };
 
 }  // namespace
 
-extern "C" rocksdb_table_properties_collector_factory_t* compaction_trigger_create(Trigger trigger) {
-  return new rocksdb_table_properties_collector_factory_t{std::make_shared<Factory>(trigger)};
+extern "C" rocksdb_table_properties_collector_factory_t* compaction_trigger_factory(Callbacks callbacks) {
+  return new rocksdb_table_properties_collector_factory_t{std::make_shared<Factory>(callbacks)};
 }

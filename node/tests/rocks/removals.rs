@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use node::rocks::{EngineSettings, RocksEngine};
 use store::storage::engine::{Batch, Engine, Span, View};
+use store::storage::key::etcd::history;
+use store::types::Timestamp;
 use tempfile::TempDir;
 
 use crate::rocks::small::value;
@@ -36,6 +38,27 @@ fn removals_free_space_without_further_writes() {
     let full = change(&|batch, key| batch.put(key, vec![7; 1_000]));
     change(&|batch, key| batch.delete(key));
     wait_until_small(&engine, full / 100, || {});
+}
+
+/// The removals have to pass a middle level, whose tables also have values. Nothing else would move them on.
+#[test]
+fn swept_history_frees_space_without_further_writes() {
+    const EVENTS: u64 = 60_000;
+    let folder = TempDir::new().expect("a temporary folder");
+    let settings =
+        EngineSettings { memtable_bytes: 2 << 20, table_bytes: 2 << 20, ..EngineSettings::default() };
+    let engine = RocksEngine::open(folder.path(), &settings).expect("it should open");
+    let flush = |batch| engine.write(batch).and_then(|()| engine.flush()).expect("the write should succeed");
+    for first in (0..EVENTS).step_by(1_500) {
+        let mut batch = Batch::default();
+        (first..first + 1_500).for_each(|event| batch.put(history(Timestamp(event)), value(event, 1_000)));
+        flush(batch);
+    }
+    let full = engine.gauge().levels().table_bytes;
+    let mut batch = Batch::default();
+    (0..EVENTS / 2).for_each(|event| batch.delete(history(Timestamp(event))));
+    flush(batch);
+    wait_until_small(&engine, full / 10 * 7, || {});
 }
 
 /// Such removals end up among the values of a middle level, and no more writes come to push them down.

@@ -11,6 +11,7 @@ mod pacing;
 mod partitioning;
 mod recent;
 mod references;
+mod removals;
 mod settings;
 mod staging;
 mod view;

@@ -4,9 +4,10 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
-use store::storage::key::{Tag, etcd, filter_prefix};
+use store::storage::key::filter_prefix;
 
 use super::pacing;
+use super::removals::Removals;
 use crate::disk::Cause;
 use crate::rocks::database;
 use crate::rocks::pieces::{MERGED_FILES, Pieces};
@@ -88,24 +89,8 @@ impl EngineSettings {
         let mut levels = [DBCompressionType::Lz4; 7];
         levels[..2].fill(DBCompressionType::None);
         options.set_compression_per_level(&levels);
-        // The share of removals in a table says nothing about the space that they free: see `early`.
-        compaction_trigger::add::<SlowScans>(&mut options);
+        compaction_trigger::install::<Removals>(&mut options);
         Ok(options)
-    }
-}
-
-/// Compacts a table at once if scans would have to skip a long row of its removals. In the youngest level, that rewrites
-/// the whole next one, so it must not happen after every flush.
-struct SlowScans;
-
-impl compaction_trigger::Rule for SlowScans {
-    /// A sweep beside writers causes no compaction, because it leaves a few values between its removals.
-    const REMOVALS: usize = 10_000;
-
-    /// Most range-local keys are removed in the order of their creation, so each flush has long rows of them: records
-    /// of sessions, locks, commit records, and the history of the etcd keyspace. But no request scans where they were.
-    fn counts(key: &[u8]) -> bool {
-        key.first() != Some(&(Tag::Local as u8)) || etcd::is_listed(key)
     }
 }
 
@@ -143,79 +128,4 @@ fn tables(cache: &Cache) -> BlockBasedOptions {
         tables.set_checksum_type(ChecksumType::CRC32c);
     }
     tables
-}
-
-#[cfg(test)]
-mod tests {
-    use rocksdb::WriteBatch;
-    use store::storage::key::{Local, local, version};
-    use store::types::{FIRST_RANGE, Timestamp};
-    use tempfile::TempDir;
-
-    use super::*;
-    use crate::rocks::database::Database;
-
-    /// Returns whether RocksDB wants to compact a table of 100,000 versions, of which these are removals.
-    fn is_compacted(is_removal: impl Fn(u64) -> bool) -> bool {
-        is_compacted_with(user, is_removal)
-    }
-
-    fn user(number: u64) -> Vec<u8> {
-        version(&number.to_be_bytes(), Timestamp(1))
-    }
-
-    /// The same with other keys.
-    fn is_compacted_with(key: fn(u64) -> Vec<u8>, is_removal: impl Fn(u64) -> bool) -> bool {
-        let folder = TempDir::new().unwrap();
-        let options = EngineSettings::default().options().unwrap();
-        let database = Database::open_idle(folder.path(), options).unwrap();
-        let mut batch = WriteBatch::default();
-        for number in 0..100_000 {
-            if is_removal(number) { batch.delete(key(number)) } else { batch.put(key(number), []) }
-        }
-        database.db.write(batch).unwrap();
-        database.db.flush().unwrap();
-        database.property("rocksdb.compaction-pending").unwrap() > 0
-    }
-
-    #[test]
-    fn a_sweep_beside_writers_causes_no_compaction() {
-        for values in [60, 1_000, 9_000] {
-            assert!(!is_compacted(|key| key < 60_000 && key % values > 0), "one value in {values}");
-        }
-    }
-
-    #[test]
-    fn many_removals_in_a_row_cause_a_compaction() {
-        assert!(is_compacted(|key| (777..10_777).contains(&key)));
-        assert!(!is_compacted(|key| (777..10_776).contains(&key)));
-    }
-
-    #[test]
-    fn sessions_and_transactions_cause_no_compaction() {
-        let keys: [fn(u64) -> Vec<u8>; 4] = [
-            |number| local(FIRST_RANGE, Local::SessionWrite(Timestamp(1), number)),
-            |id| local(FIRST_RANGE, Local::Session(Timestamp(id))),
-            |id| local(FIRST_RANGE, Local::Lock(Timestamp(id))),
-            |id| local(FIRST_RANGE, Local::Commit(Timestamp(id))),
-        ];
-        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 99_000)), [false; 4]);
-    }
-
-    #[test]
-    fn a_sweep_of_the_history_causes_no_compaction() {
-        assert!(!is_compacted_with(|event| etcd::history(Timestamp(event)), |event| event < 50_000));
-    }
-
-    #[test]
-    fn removals_that_lists_of_etcd_have_to_skip_cause_a_compaction() {
-        let keys: [fn(u64) -> Vec<u8>; 2] =
-            [|number| etcd::attachment(1, &number.to_be_bytes()), |number| etcd::index(&user(number))];
-        assert_eq!(keys.map(|key| is_compacted_with(key, |number| number < 10_000)), [true; 2]);
-    }
-
-    #[test]
-    fn a_table_of_mostly_removals_causes_no_compaction() {
-        assert!(!is_compacted(|key| key % 10 > 0));
-    }
 }

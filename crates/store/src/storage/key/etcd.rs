@@ -35,17 +35,16 @@ pub fn tables_span() -> Span {
     Span { start: prefix(ATTACHMENTS).to_vec(), ..keyspace_span() }
 }
 
+/// Returns whether a key is in one of the three tables.
+#[must_use]
+pub fn is_in_tables(engine_key: &[u8]) -> bool {
+    [ATTACHMENTS, INDEX, HISTORY].into_iter().any(|table| engine_key.starts_with(&prefix(table)))
+}
+
 /// Returns the span of what may differ between replicas: the position of the sweep, and the tables with garbage.
 #[must_use]
 pub fn swept_span() -> Span {
     Span { start: local(FIRST_RANGE, Local::EtcdSwept), ..keyspace_span() }
-}
-
-/// Returns whether a key is in one of the tables that requests scan at any place: the attachments or the index. The
-/// history is only scanned above what has been swept.
-#[must_use]
-pub fn is_listed(engine_key: &[u8]) -> bool {
-    [ATTACHMENTS, INDEX].into_iter().any(|table| engine_key.starts_with(&prefix(table)))
 }
 
 /// Returns the key that says that a key has a lease.
