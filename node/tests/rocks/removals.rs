@@ -40,25 +40,20 @@ fn removals_free_space_without_further_writes() {
     wait_until_small(&engine, full / 100, || {});
 }
 
-/// The removals have to pass a middle level, whose tables also have values. Nothing else would move them on.
+/// RocksDB does not expect these removals to free much, because the values are not in its tables.
 #[test]
-fn swept_history_frees_space_without_further_writes() {
-    const EVENTS: u64 = 60_000;
+fn swept_history_with_large_values_frees_space_without_further_writes() {
     let folder = TempDir::new().expect("a temporary folder");
-    let settings =
-        EngineSettings { memtable_bytes: 2 << 20, table_bytes: 2 << 20, ..EngineSettings::default() };
-    let engine = RocksEngine::open(folder.path(), &settings).expect("it should open");
-    let flush = |batch| engine.write(batch).and_then(|()| engine.flush()).expect("the write should succeed");
-    for first in (0..EVENTS).step_by(1_500) {
+    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
+    let change = |change: &dyn Fn(&mut Batch, Vec<u8>)| {
         let mut batch = Batch::default();
-        (first..first + 1_500).for_each(|event| batch.put(history(Timestamp(event)), value(event, 1_000)));
-        flush(batch);
-    }
-    let full = engine.gauge().levels().table_bytes;
-    let mut batch = Batch::default();
-    (0..EVENTS / 2).for_each(|event| batch.delete(history(Timestamp(event))));
-    flush(batch);
-    wait_until_small(&engine, full / 10 * 7, || {});
+        (0..10_000).for_each(|event| change(&mut batch, history(Timestamp(event))));
+        engine.write(batch).and_then(|()| engine.flush()).expect("the write should succeed");
+        engine.gauge().levels().table_bytes
+    };
+    let full = change(&|batch, key| batch.put(key, value(1, 5_000)));
+    change(&|batch, key| batch.delete(key));
+    wait_until_small(&engine, full / 100, || {});
 }
 
 /// Such removals end up among the values of a middle level, and no more writes come to push them down.

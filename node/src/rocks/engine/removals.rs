@@ -72,6 +72,7 @@ impl compaction_trigger::Trigger for Removals {
 
 #[cfg(test)]
 mod tests {
+    use compaction_trigger::Trigger;
     use rocksdb::WriteBatch;
     use store::storage::key::{Local, local, version};
     use store::types::{FIRST_RANGE, Timestamp};
@@ -133,6 +134,16 @@ mod tests {
         let is_compacted =
             |swept| is_compacted_with(|event| etcd::history(Timestamp(event)), |event| event < swept);
         assert_eq!([50_000, 90_000, 91_000].map(is_compacted), [false, false, true]);
+    }
+
+    #[test]
+    fn swept_history_passes_the_older_levels_although_they_have_values() {
+        let is_due = |is_youngest| {
+            let mut table = Removals::new(is_youngest);
+            (0..100_000).for_each(|event| table.add(&etcd::history(Timestamp(event)), event < 10_000));
+            table.is_due()
+        };
+        assert_eq!([true, false].map(is_due), [false, true]);
     }
 
     #[test]
