@@ -24,36 +24,31 @@ fn wait_until_small(engine: &RocksEngine, bytes: u64, waits: impl Fn()) {
     }
 }
 
-#[test]
-fn removals_free_space_without_further_writes() {
+/// Flushes `value` under all `keys`, and then their removals. Waits until nearly all space is free again.
+fn space_returns_by_itself(keys: impl Iterator<Item = Vec<u8>> + Clone, value: &[u8]) {
     let folder = TempDir::new().expect("a temporary folder");
     let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
     let change = |change: &dyn Fn(&mut Batch, Vec<u8>)| {
         let mut batch = Batch::default();
-        (0..KEYS).for_each(|key| change(&mut batch, key.to_be_bytes().to_vec()));
+        keys.clone().for_each(|key| change(&mut batch, key));
         engine.write(batch).expect("the write should succeed");
         engine.flush().expect("the flush should succeed");
         engine.gauge().levels().table_bytes
     };
-    let full = change(&|batch, key| batch.put(key, vec![7; 1_000]));
+    let full = change(&|batch, key| batch.put(key, value.to_vec()));
     change(&|batch, key| batch.delete(key));
     wait_until_small(&engine, full / 100, || {});
+}
+
+#[test]
+fn removals_free_space_without_further_writes() {
+    space_returns_by_itself((0..KEYS).map(|key| key.to_be_bytes().to_vec()), &[7; 1_000]);
 }
 
 /// RocksDB does not expect these removals to free much, because the values are not in its tables.
 #[test]
 fn swept_history_with_large_values_frees_space_without_further_writes() {
-    let folder = TempDir::new().expect("a temporary folder");
-    let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).expect("it should open");
-    let change = |change: &dyn Fn(&mut Batch, Vec<u8>)| {
-        let mut batch = Batch::default();
-        (0..10_000).for_each(|event| change(&mut batch, history(Timestamp(event))));
-        engine.write(batch).and_then(|()| engine.flush()).expect("the write should succeed");
-        engine.gauge().levels().table_bytes
-    };
-    let full = change(&|batch, key| batch.put(key, value(1, 5_000)));
-    change(&|batch, key| batch.delete(key));
-    wait_until_small(&engine, full / 100, || {});
+    space_returns_by_itself((0..10_000).map(|event| history(Timestamp(event))), &value(1, 5_000));
 }
 
 /// Such removals end up among the values of a middle level, and no more writes come to push them down.

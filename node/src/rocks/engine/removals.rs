@@ -42,8 +42,10 @@ pub(super) struct Removals {
     values: usize,
     /// The cost of the current row, and its length.
     row: (Option<Cost>, usize),
-    /// The lengths of the longest rows that cost time, and space.
-    longest: (usize, usize),
+    /// The length of the longest row that costs time.
+    time_row: usize,
+    /// The same for space.
+    space_row: usize,
 }
 
 impl compaction_trigger::Trigger for Removals {
@@ -57,16 +59,15 @@ impl compaction_trigger::Trigger for Removals {
         let length = if cost == self.row.0 { self.row.1 + 1 } else { 1 };
         self.row = (cost, length);
         match cost {
-            Some(Cost::Time) => self.longest.0 = self.longest.0.max(length),
-            Some(Cost::Space) => self.longest.1 = self.longest.1.max(length),
+            Some(Cost::Time) => self.time_row = self.time_row.max(length),
+            Some(Cost::Space) => self.space_row = self.space_row.max(length),
             None => {}
         }
     }
 
     fn is_due(&self) -> bool {
-        let (time, space) = self.longest;
-        let has_writers = self.is_youngest && space < self.values * REMOVALS_PER_VALUE;
-        time >= LONG_ROW || space >= LONG_ROW && !has_writers
+        let has_writers = self.is_youngest && self.space_row < self.values * REMOVALS_PER_VALUE;
+        self.time_row >= LONG_ROW || self.space_row >= LONG_ROW && !has_writers
     }
 }
 
