@@ -386,6 +386,14 @@ canaries::canaries! {
     SpareMissesSession,
     /// A watch responds while local writes can still get a timestamp before its start.
     WatchStartsOpen,
+    /// A gap still covers a key after it was written.
+    GapHidesWrite,
+    /// A scan skips a gap whose keys were deleted after its timestamp.
+    GapHidesOlderValue,
+    /// A replica keeps its gaps when a snapshot is installed.
+    GapsSurviveSnapshot,
+    /// A replica keeps its gaps when keys leave the range and return.
+    GapsSurviveMerge,
     /// An etcd transaction that changes nothing reports the applied revision, although it saw effects in flight.
     HeaderBehind,
     /// An etcd transaction that changes nothing is answered at once.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
 use store::command::request::RequestError;
+use store::range::GapView;
 use store::range::Policy;
 use store::range::etcd::Reader;
 use store::replica::{ReplicaStatus, StoreFault};
@@ -31,7 +32,7 @@ const MAX_CHUNKS: usize = 64;
 const PAGE_RANGES: usize = 256;
 
 /// Reads the etcd keyspace as it was at one moment, on any thread.
-pub(crate) type EtcdReader = Reader<RocksView>;
+pub(crate) type EtcdReader = Reader<GapView<RocksView>>;
 
 /// The databases of a node, by name.
 pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;

@@ -4,7 +4,7 @@ use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, Term};
 use store::command::effects::{Body, Effects, encode};
 use store::command::request::{Condition, Limits, Test, Write};
-use store::range::{Evaluated, Evaluator, Overlay, RangeState, apply};
+use store::range::{Evaluated, Evaluator, Gaps, Overlay, RangeState, apply};
 use store::storage::engine::{Batch, Cursor, Engine, View};
 use store::storage::key::{user_span, version};
 use store::types::{ClusterVersion, FIRST_RANGE, MedianClock, Timestamp};
@@ -50,7 +50,14 @@ fn a_transaction_that_has_read_absent_keys_commits_with_hardly_any_blocks() {
     let payload = Payload::Command(encode(&Effects { epoch, timestamp: Timestamp(9), body, anchor: None }));
     apply(state, &[Entry { index: LogIndex(1), term, payload }]).expect("the version should be raised");
     let overlay = &Overlay::begin(term, state).expect("the term should have begun");
-    let evaluator = Evaluator { state, overlay, engine: &engine, limits: &Limits::default(), system: None };
+    let evaluator = Evaluator {
+        state,
+        overlay,
+        engine: &engine,
+        gaps: &Gaps::new(1),
+        limits: &Limits::default(),
+        system: None,
+    };
     assert_odd_keys_read_little(&engine, |key| {
         let (key, test) =
             (key.to_be_bytes().to_vec().into(), Test::Unchanged { since: Timestamp(0), end: None });

@@ -38,6 +38,7 @@ pub use founding::{NewCluster, NewRange};
 pub use kind::RangeKind;
 pub use leases::LeaseName;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
+pub use mvcc::gaps::{GapView, Gaps};
 pub use mvcc::hash::state_hash;
 pub(crate) use mvcc::histogram::Histogram;
 pub(crate) use mvcc::middle::middle_key;

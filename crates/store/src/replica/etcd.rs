@@ -10,9 +10,9 @@ use super::{Replica, SHORT_MILLIS};
 use crate::canary::{Canary, planted};
 use crate::command::etcd::{Answer, Command, Revision, Revisions, Update};
 use crate::command::request::{Reply, RequestError, Requester, Token};
-use crate::range::LeaseName;
 use crate::range::etcd::{Reader, sweep};
 use crate::range::gc::Ages;
+use crate::range::{GapView, LeaseName};
 use crate::storage::engine::{Engine, View};
 use crate::types::Timestamp;
 
@@ -155,8 +155,11 @@ impl Replica {
     }
 
     /// Returns a reader of the applied keyspace.
-    pub(crate) fn etcd_reader<E: Engine>(&self, engine: &E) -> Result<Reader<E::View>, RequestError> {
+    pub(crate) fn etcd_reader<E: Engine>(
+        &self,
+        engine: &E,
+    ) -> Result<Reader<GapView<E::View>>, RequestError> {
         self.check_readable(planted(Canary::ViewDuringInstall))?;
-        Ok(Reader::new(engine.view(), self.state.etcd().revisions()))
+        Ok(Reader::new(self.gaps.view(engine.view()), self.state.etcd().revisions()))
     }
 }

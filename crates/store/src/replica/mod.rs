@@ -80,7 +80,7 @@ use self::reshape::Size;
 use self::snapshots::Snapshots;
 use crate::canary;
 use crate::command::request::Token;
-use crate::range::{self, AppliedEntries, RangeState, RecentChanges};
+use crate::range::{self, AppliedEntries, Gaps, RangeState, RecentChanges};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogItem, LogReader};
 
@@ -92,6 +92,7 @@ pub struct Replica {
     leadership: Option<Leadership>,
     pending: Pending,
     recent: RecentChanges,
+    gaps: Gaps,
     timers: Timers,
     quiescence: Quiescence,
     snapshots: Snapshots,
@@ -121,6 +122,7 @@ impl Replica {
             leadership: None,
             pending: Pending::new(settings),
             recent: RecentChanges::after(&state),
+            gaps: Gaps::new(settings.gap_keys),
             timers: Timers::start(&state, now.time),
             // After a start, the store wakes the user ranges in turn.
             quiescence: Quiescence::new(
@@ -268,6 +270,7 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
+        self.gaps.survey(context.engine, context.settings.limits.looked_at)?;
         self.serve_late_reads(context, out)?;
         let before = out.applied_bytes;
         while out.applied_bytes - before < context.settings.raft.apply_bytes {
@@ -287,7 +290,7 @@ impl Replica {
                 self.unpark(context, out);
                 self.wake_waiters(out);
                 self.share_cache(context);
-                return Ok(!self.pending.has_late_reads());
+                return Ok(!self.pending.has_late_reads() && !self.gaps.is_survey_due());
             };
             self.perform(context, *output, out)?;
         }
@@ -409,6 +412,7 @@ impl Replica {
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         self.note_changes(context, &applied, was_reshaped, out);
+        self.gaps.applied(&applied.batch);
         let (torn, batch) = canary::tear(applied.batch);
         torn.map(|torn| context.engine.write(torn)).transpose()?;
         context.engine.write(batch)?;

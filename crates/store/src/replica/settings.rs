@@ -51,6 +51,8 @@ pub struct Settings {
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep that writers have not paid for.
     pub sweep_pause: Duration,
+    /// Once a scan has passed this many deleted keys in a row, later ones skip them.
+    pub gap_keys: usize,
     /// A range is split when its keys and values, including old versions, are larger than this. 0: never.
     pub split_bytes: u64,
     /// A user range is split when its leader keeps getting this many requests. 0: never.
@@ -113,6 +115,7 @@ impl Default for Settings {
             reserve_bytes: 64 << 20,
             sweep_versions: 500,
             sweep_pause: Duration::from_millis(10),
+            gap_keys: 32,
             split_bytes: 512 << 20,
             split_requests_per_second: 10_000,
             spread_ranges: 1_024,

@@ -330,6 +330,12 @@ pub trait View: Clone + 'static {
 
     /// Returns a cursor that sees only the entries in `span`. It has no position until the first seek.
     fn cursor(&self, span: &Span) -> Self::Cursor<'_>;
+
+    /// The same for a scan of versions. It may leave out the keys whose newest version is a tombstone at or below `at`.
+    /// The span must have all versions of a key, or none.
+    fn cursor_at(&self, span: &Span, _at: Timestamp) -> Self::Cursor<'_> {
+        self.cursor(span)
+    }
 }
 
 /// How many unwanted versions of a key a cursor skips one by one before it seeks past the rest.

@@ -11,6 +11,7 @@ mod congestion;
 mod cost;
 mod damage;
 mod etcd;
+mod gaps;
 mod garbage;
 mod histories;
 mod leases;

@@ -120,6 +120,8 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::LocalBeyondRule,
     Canary::SpareMissesSession,
     Canary::WatchStartsOpen,
+    Canary::GapsSurviveSnapshot,
+    Canary::GapsSurviveMerge,
     Canary::ViewDuringInstall,
     Canary::PreviousFromLaterView,
     Canary::LeaseTooLarge,

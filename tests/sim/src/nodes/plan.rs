@@ -447,6 +447,7 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
         catch_up_bytes_per_second: rng.pick(&[Some(10_000), Some(1_000_000), None]),
         reserve_bytes: 1 << 20,
         sweep_versions: rng.pick(&[1, 2, 5, 1_000]),
+        gap_keys: 1,
         split_bytes: 0,
         split_requests_per_second: 0,
         spread_ranges: super::splits::MANY,

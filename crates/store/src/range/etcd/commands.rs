@@ -17,7 +17,7 @@ use crate::command::etcd::{
     Revision, Revisions, Update,
 };
 use crate::command::request::{Limits, Requester};
-use crate::range::StateError;
+use crate::range::{GapView, Gaps, StateError};
 use crate::storage::engine::{Cursor, Engine, View};
 use crate::storage::key::etcd::attachments_span;
 use crate::types::{Bounds, Timestamp};
@@ -30,6 +30,7 @@ pub(in crate::range) struct Leader<'a, E> {
     pub(in crate::range) state: &'a EtcdState,
     pub(in crate::range) pending: &'a Pending,
     pub(in crate::range) engine: &'a E,
+    pub(in crate::range) gaps: &'a Gaps,
     pub(in crate::range) limits: &'a Limits,
 }
 
@@ -89,9 +90,9 @@ impl<E: Engine> Leader<'_, E> {
         }
     }
 
-    fn keyspace(&self) -> Keyspace<'_, E::View> {
+    fn keyspace(&self) -> Keyspace<'_, GapView<E::View>> {
         Keyspace::new(
-            self.engine.view(),
+            self.gaps.view(self.engine.view()),
             &self.pending.changes,
             self.limits.etcd_keys,
             self.limits.entry_bytes,
@@ -101,7 +102,7 @@ impl<E: Engine> Leader<'_, E> {
     fn draft<T>(
         &self,
         by: Requester,
-        run: impl FnOnce(&mut Draft<'_, E::View>) -> Result<T, Failure>,
+        run: impl FnOnce(&mut Draft<'_, GapView<E::View>>) -> Result<T, Failure>,
     ) -> Result<(Update, T), Failure> {
         let leases = |id| self.pending.lease(self.state, id);
         let mut draft = Draft::new(self.keyspace(), self.revisions(), &leases, by, self.limits);
@@ -209,7 +210,7 @@ impl<E: Engine> Leader<'_, E> {
                 Ok(Update { granted: granted.collect::<Result<_, _>>()?, ..self.unchanged() })
             }
             (Import::Keys(keys), Some(_)) => {
-                let add = |draft: &mut Draft<'_, E::View>| {
+                let add = |draft: &mut Draft<'_, _>| {
                     keys.into_iter().try_for_each(|kv| import_key(draft, kv, before.compacted))
                 };
                 self.draft(Requester::default(), add).map(|(update, ())| update)

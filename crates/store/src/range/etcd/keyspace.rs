@@ -16,8 +16,7 @@ use crate::storage::engine::View;
 use crate::storage::key::user_span;
 use crate::types::Bounds;
 
-/// A request may pass so many times as many keys if they are deleted. Every client that takes a lock leaves one, and the
-/// next one reads them all.
+/// A request may pass so many times as many keys if they are deleted. Those in known gaps do not count.
 const WITH_DELETED: usize = 10;
 
 /// The keyspace as one request sees it, and how much more of it that request may read.

@@ -182,8 +182,16 @@ impl<V: View> View for Index<V> {
     }
 
     fn cursor(&self, span: &Span) -> Self::Cursor<'_> {
-        IndexCursor(self.0.cursor(&Span { start: index(&span.start), end: index(&span.end) }))
+        IndexCursor(self.0.cursor(&index_span(span)))
     }
+
+    fn cursor_at(&self, span: &Span, at: Timestamp) -> Self::Cursor<'_> {
+        IndexCursor(self.0.cursor_at(&index_span(span), at))
+    }
+}
+
+fn index_span(span: &Span) -> Span {
+    Span { start: index(&span.start), end: index(&span.end) }
 }
 
 impl<C: Cursor> Cursor for IndexCursor<C> {

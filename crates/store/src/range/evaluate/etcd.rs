@@ -18,6 +18,7 @@ impl<E: Engine> Evaluator<'_, E> {
             state: self.state.etcd(),
             pending: &self.overlay.etcd,
             engine: self.engine,
+            gaps: self.gaps,
             limits: self.limits,
         }
     }

@@ -36,7 +36,7 @@ use self::lookup::Lookup;
 use self::session::{Known, repeated};
 use super::overlay::Overlay;
 use super::state::RangeState;
-use super::{RangeError, StateError};
+use super::{Gaps, RangeError, StateError};
 use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Change, ConditionFailed, Conflict, Effects, Record, Written, encode};
 use crate::command::request::limited::ENTRY;
@@ -89,6 +89,8 @@ pub struct Evaluator<'a, E> {
     pub overlay: &'a Overlay,
     /// The engine with the applied data.
     pub engine: &'a E,
+    /// The known gaps in these data.
+    pub gaps: &'a Gaps,
     /// The limits of requests.
     pub limits: &'a Limits,
     /// For a user range: this node's copy of the system range. Results count only if the copy holds everything that was

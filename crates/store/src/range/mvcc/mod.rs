@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   read       reads at a timestamp
+//!   gaps       spans of deleted keys, which scans skip
 //!   gc         removes the versions that no read can see
 //!   hash       a hash of what replicas must agree on
 //!   size_scan  the size and the middle of a range; middle: an estimate from the engine
@@ -10,6 +11,7 @@
 //! ```
 
 pub(super) mod effort;
+pub(super) mod gaps;
 pub mod gc;
 pub(super) mod hash;
 pub(super) mod histogram;

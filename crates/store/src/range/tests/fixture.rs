@@ -8,7 +8,8 @@ use crate::command::request::{
     Attempt, Condition, Limits, Operation, RequestError, Test, Versioned, Write, WriteOutcome,
 };
 use crate::range::{
-    AppliedCommand, Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, StateError, apply, read,
+    AppliedCommand, Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, StateError, apply,
+    read,
 };
 use crate::storage::engine::Engine;
 use crate::storage::memory::MemoryEngine;
@@ -61,7 +62,7 @@ impl Leader {
         call: impl FnOnce(&Evaluator<'_, MemoryEngine>, &mut MedianClock) -> T,
     ) -> T {
         let Self { state, overlay, engine, limits, clock, .. } = self;
-        call(&Evaluator { state, overlay, engine, limits, system: None }, clock)
+        call(&Evaluator { state, overlay, engine, gaps: &Gaps::new(1), limits, system: None }, clock)
     }
 
     /// Appends a proposal to the log.

@@ -14,7 +14,7 @@ use crate::command::request::{Limits, RequestError, Write, WriteOutcome};
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::read::Reader;
 use crate::range::{
-    Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, Tick, apply, state_hash,
+    Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, Tick, apply, state_hash,
 };
 use crate::storage::engine::{Cursor, Engine, View};
 use crate::storage::key::{decode_value, split_version, user_span};
@@ -124,7 +124,14 @@ impl History {
     fn evaluate<T>(&mut self, call: impl FnOnce(&Evaluator<'_, MemoryEngine>, &mut MedianClock) -> T) -> T {
         let Replica { engine, state, .. } = &self.replicas[self.leader];
         call(
-            &Evaluator { state, overlay: &self.overlay, engine, limits: &self.limits, system: None },
+            &Evaluator {
+                state,
+                overlay: &self.overlay,
+                engine,
+                gaps: &Gaps::new(1),
+                limits: &self.limits,
+                system: None,
+            },
             &mut self.clock,
         )
     }

@@ -4,6 +4,7 @@ mod access;
 mod apply;
 mod conditions;
 mod fixture;
+mod gaps;
 mod garbage;
 mod history;
 mod load;

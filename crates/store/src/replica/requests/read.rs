@@ -310,7 +310,8 @@ impl Replica {
                 .get(key)
                 .map(|found| Reply::Value { timestamp, found }),
             Query::Scan(scan) => {
-                self.scan(&context.engine.view(), scan, timestamp, &context.settings.limits, &mut looked_at)
+                let view = self.gaps.view(context.engine.view());
+                self.scan(&view, scan, timestamp, &context.settings.limits, &mut looked_at)
             }
             Query::Changes(changes) => {
                 let looked_at = self.answer_changes(context, token, changes, consistency, out)?;

@@ -370,7 +370,7 @@ impl Replica {
         if self.is_reshaping() {
             return Ok(Err(RESHAPING.into()));
         }
-        let Self { state, leadership, group, .. } = self;
+        let Self { state, leadership, group, gaps, .. } = self;
         let (overlay, mut clock) =
             match leadership.as_mut().and_then(|of| of.ready(context, group.configuration())) {
                 Some(ready) => ready,
@@ -378,7 +378,7 @@ impl Replica {
             };
         let (engine, limits) = (context.engine, &context.settings.limits);
         let system = context.system.filter(|_| !state.kind().holds_cluster_state()).map(Replica::state);
-        Ok(match call(&Evaluator { state, overlay, engine, limits, system }, &mut clock) {
+        Ok(match call(&Evaluator { state, overlay, engine, gaps, limits, system }, &mut clock) {
             Ok(evaluated) => Ok(evaluated),
             Err(error) => Err(refused(error)?),
         })

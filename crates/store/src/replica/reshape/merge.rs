@@ -17,7 +17,7 @@ use super::size::Size;
 use crate::canary::{Canary, planted};
 use crate::command::control::Fence;
 use crate::command::effects::{Body, MergeStep};
-use crate::range::{Merging, RecentChanges};
+use crate::range::{Gaps, Merging, RecentChanges};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::{Batch, Engine};
@@ -155,6 +155,9 @@ impl Replica {
         self.gc.data_replaced();
         if !planted(Canary::FloorSurvivesMerge) {
             self.recent = RecentChanges::after(&self.state);
+        }
+        if !planted(Canary::GapsSurviveMerge) {
+            self.gaps = Gaps::new(context.settings.gap_keys);
         }
         self.timers.start_missing(&self.state, context.now.time);
         out.snapshots.push(SnapshotEvent::Obsolete { range: self.state.range() });

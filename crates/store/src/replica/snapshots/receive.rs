@@ -3,7 +3,7 @@
 use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 
 use crate::canary::{Canary, planted};
-use crate::range::{RangeState, RecentChanges};
+use crate::range::{Gaps, RangeState, RecentChanges};
 use crate::replica::group::LogSize;
 use crate::replica::leases::Timers;
 use crate::replica::reshape::Size;
@@ -87,6 +87,9 @@ impl Replica {
         self.size = Size::default();
         if !planted(Canary::FloorSurvivesSnapshot) {
             self.recent = RecentChanges::after(&self.state);
+        }
+        if !planted(Canary::GapsSurviveSnapshot) {
+            self.gaps = Gaps::new(context.settings.gap_keys);
         }
         if !planted(Canary::TimersSurviveSnapshot) {
             self.timers = Timers::default();

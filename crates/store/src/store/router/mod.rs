@@ -19,6 +19,7 @@ use crate::command::etcd::Command;
 use crate::command::request::{
     Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
 };
+use crate::range::GapView;
 use crate::range::etcd::Reader;
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
@@ -70,7 +71,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     ///
     /// # Errors
     /// The node has no complete copy at the moment.
-    pub fn etcd_reader(&self) -> Result<Reader<E::View>, RequestError> {
+    pub fn etcd_reader(&self) -> Result<Reader<GapView<E::View>>, RequestError> {
         self.check_serving()?;
         let first = self.replicas.first().filter(|_| self.fault.is_none());
         first.ok_or(RequestError::NoLeader)?.etcd_reader(self.disk.engine())

@@ -1,5 +1,6 @@
 //! What the simulator's clients of the etcd keyspace do not do, or cannot time. An election timeout is 200 ms here.
 
+mod gaps;
 mod garbage;
 mod imports;
 mod leases;
@@ -13,6 +14,7 @@ use store::command::etcd::{
     Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
 };
 use store::command::request::{self, Reply, Request, RequestError};
+use store::range::GapView;
 use store::range::etcd::Reader;
 use store::replica::Settings;
 use store::storage::memory::MemoryView;
@@ -83,7 +85,7 @@ impl World {
     }
 
     /// Returns a reader of the leader's copy.
-    fn reader(&self) -> Reader<MemoryView> {
+    fn reader(&self) -> Reader<GapView<MemoryView>> {
         self.nodes[self.leader().unwrap()].store.as_ref().unwrap().etcd_reader().unwrap()
     }
 

@@ -48,7 +48,7 @@ pub(crate) fn forward<V: View, E: From<StateError>>(
     opened: impl FnOnce() -> Result<(), E>,
     mut visit: impl FnMut(FoundRow<'_>) -> ControlFlow<()>,
 ) -> Result<Left, E> {
-    let mut cursor = view.cursor(span);
+    let mut cursor = view.cursor_at(span, at);
     cursor.seek(&span.start).map_err(StateError::from)?;
     opened()?;
     Ok(forward_from(&mut cursor, at, budget, &mut visit)?)
@@ -117,7 +117,7 @@ pub(crate) fn first_change<V: View>(
     budget: &mut ReadBudget,
     present: &mut usize,
 ) -> Result<Changed, StateError> {
-    let mut cursor = view.cursor(span);
+    let mut cursor = view.cursor_at(span, since);
     cursor.seek(&span.start)?;
     let (mut prefix, mut target) = (Vec::new(), Vec::new());
     while let Some((key, stored)) = cursor.entry() {
@@ -181,7 +181,7 @@ pub(crate) fn reverse<V: View, E: From<StateError>>(
     opened: impl FnOnce() -> Result<(), E>,
     mut visit: impl FnMut(FoundRow<'_>) -> ControlFlow<()>,
 ) -> Result<Left, E> {
-    let mut cursor = view.cursor(span);
+    let mut cursor = view.cursor_at(span, at);
     cursor.seek_before(&span.end).map_err(StateError::from)?;
     opened()?;
     Ok(reverse_from(&mut cursor, at, budget, &mut visit)?)

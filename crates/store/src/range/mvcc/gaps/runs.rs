@@ -1,0 +1,98 @@
+//! Finds the longest run of deleted keys among the versions that a scan passes, in either direction. This is only an
+//! estimate, because a scan may not see the newest version of a key.
+//!
+//! A run includes the gaps next to it, and the start of the scan if no value lies in between. So the gaps of a queue
+//! touch each other, and also cover the keys that were already swept.
+
+use super::{Hint, split};
+use crate::storage::engine::Span;
+use crate::storage::key::{after_versions, decode_value};
+use crate::types::Timestamp;
+
+/// Follows one cursor, and leaves its hint when that is dropped.
+pub(super) struct Runs<'a> {
+    hint: &'a Hint,
+    /// The span of the cursor.
+    scanned: Span,
+    /// The prefix of the last version, and a buffer for the bound above it.
+    key: Span,
+    /// The newest version of that key so far, and whether it is a tombstone.
+    newest: Option<(Timestamp, bool)>,
+    /// Both runs have the number of their deleted keys.
+    current: Option<(usize, Span)>,
+    longest: Option<(usize, Span)>,
+}
+
+impl<'a> Runs<'a> {
+    pub(super) fn new(hint: &'a Hint, scanned: &Span) -> Self {
+        let key = Span { start: Vec::new(), end: Vec::new() };
+        Self { hint, scanned: scanned.clone(), key, newest: None, current: None, longest: None }
+    }
+
+    /// Notes a seek. Only one to a bound counts, because the others may aim between two versions of a key.
+    pub(super) fn seek(&mut self, key: &[u8]) {
+        if key == self.scanned.start || key == self.scanned.end {
+            self.skip(key, key);
+        }
+    }
+
+    /// Notes that the cursor skips a span without values.
+    pub(super) fn skip(&mut self, start: &[u8], end: &[u8]) {
+        self.end_key();
+        extend(&mut self.current, start, end, 0);
+    }
+
+    /// Notes a version. Among values, this copies nothing.
+    pub(super) fn pass(&mut self, key: &[u8], stored: &[u8]) {
+        let is_tombstone = decode_value(stored) == Ok(None);
+        let is_needed = |runs: &Self| is_tombstone || runs.newest.is_some() || runs.current.is_some();
+        // The scan itself reports damage.
+        let Some(Ok((prefix, version))) = is_needed(self).then(|| split(key)) else { return };
+        if self.key.start != prefix {
+            self.end_key();
+            prefix.clone_into(&mut self.key.start);
+        }
+        if is_needed(self) {
+            self.newest = self.newest.max(Some((version, is_tombstone)));
+        }
+    }
+
+    fn end_key(&mut self) {
+        match self.newest.take() {
+            Some((_, true)) => {
+                after_versions(&self.key.start, &mut self.key.end);
+                extend(&mut self.current, &self.key.start, &self.key.end, 1);
+            }
+            Some((_, false)) => self.end_run(),
+            None => {}
+        }
+    }
+
+    fn end_run(&mut self) {
+        let least = self.longest.as_ref().map_or(self.hint.least_keys, |(keys, _)| keys + 1);
+        if let Some(run) = self.current.take().filter(|(keys, _)| *keys >= least) {
+            self.longest = Some(run);
+        }
+    }
+}
+
+fn extend(run: &mut Option<(usize, Span)>, start: &[u8], end: &[u8], more_keys: usize) {
+    let (keys, span) = run.get_or_insert_with(|| (0, Span { start: start.to_vec(), end: end.to_vec() }));
+    *keys += more_keys;
+    if *start < *span.start {
+        start.clone_into(&mut span.start);
+    }
+    if *end > *span.end {
+        end.clone_into(&mut span.end);
+    }
+}
+
+impl Drop for Runs<'_> {
+    fn drop(&mut self) {
+        self.end_key();
+        self.end_run();
+        if let Some((_, span)) = self.longest.take() {
+            *self.hint.run() = Some(span);
+        }
+    }
+}
