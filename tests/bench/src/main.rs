@@ -30,6 +30,7 @@ mod options;
 mod overload;
 mod placement;
 mod process;
+mod queues;
 mod ranges;
 mod recorder;
 mod regions;

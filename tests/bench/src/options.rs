@@ -25,6 +25,7 @@ use crate::measure::Measured;
 use crate::memory::Memory;
 use crate::overload::Overload;
 use crate::placement::PlacementOptions;
+use crate::queues::QueuesOptions;
 use crate::ranges::RangesOptions;
 use crate::regions::RegionsOptions;
 use crate::train::TrainOptions;
@@ -47,6 +48,8 @@ enum Command {
     Compare(CompareOptions),
     /// Write for many minutes, and measure what becomes of throughput, disk space, memory and gets.
     Endure(EndureOptions),
+    /// Measure whether job queues and locks slow down while their deleted keys pile up.
+    Queues(QueuesOptions),
     /// Measure requests whose data are on the disk, and not in memory.
     Cold(ColdOptions),
     /// Measure how long writes are unavailable after the leader is killed, frozen or stopped.
@@ -215,6 +218,7 @@ impl Options {
             Command::Load(options) => return options.run().await,
             Command::Compare(options) => &options.servers,
             Command::Endure(options) => &options.servers,
+            Command::Queues(options) => &options.servers,
             Command::Cold(options) => &options.servers,
             Command::Failover(options) => &options.servers,
             Command::Overload(options) => &options.servers,
@@ -242,6 +246,7 @@ impl Options {
                 Overload { setup, systems, share, measure, json, seed }.run().await
             }
             Command::Endure(options) => options.run(&setup, seed).await,
+            Command::Queues(options) => options.run(&setup).await,
             Command::Cold(options) => options.run(&setup, seed).await,
             Command::Ranges(options) => options.run(&setup, seed).await,
             Command::Placement(options) => options.run(&setup, seed).await,

@@ -81,6 +81,10 @@ impl BankOptions {
     /// # Errors
     /// Fails if a cluster does not start, or if a total is wrong.
     pub async fn run(&self, setup: &Setup, seed: u64) -> Result<(), BenchError> {
+        if self.protocols.contains(&Protocol::Client) {
+            let what = "transfers are not measured with the Rust client: use unary or batch";
+            return Err(BenchError::Unable(what.to_owned()));
+        }
         say!("seed {seed}");
         let mut rows = Vec::new();
         for &accounts in &self.accounts {
