@@ -160,6 +160,6 @@ impl Replica {
         engine: &E,
     ) -> Result<Reader<GapView<E::View>>, RequestError> {
         self.check_readable(planted(Canary::ViewDuringInstall))?;
-        Ok(Reader::new(self.gaps.view(engine.view()), self.state.etcd().revisions()))
+        Ok(Reader::new(self.gaps.lend(engine.view()), self.state.etcd().revisions()))
     }
 }

@@ -270,7 +270,7 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
-        self.gaps.survey(context.engine, context.settings.limits.looked_at)?;
+        self.gaps.survey(context.engine, context.settings.sweep_versions)?;
         self.serve_late_reads(context, out)?;
         let before = out.applied_bytes;
         while out.applied_bytes - before < context.settings.raft.apply_bytes {

@@ -46,7 +46,7 @@ pub struct Settings {
     pub catch_up_bytes_per_second: Option<u64>,
     /// The disk space to keep free. With less, the node reports that it is low on space.
     pub reserve_bytes: u64,
-    /// How many versions a step of a sweep examines, or a step of the prescan before a large write. Large versions
+    /// How many versions a step of a sweep examines, or one of a prescan or a survey of gaps. Large versions
     /// count as several. The steps that writers pay for are larger.
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep that writers have not paid for.

@@ -72,6 +72,17 @@ fn a_queue_never_needs_more_than_a_page_or_a_few_steps_of_a_prescan() {
 }
 
 #[test]
+fn a_range_is_deleted_around_a_gap() {
+    let mut world = cluster(&["m"]);
+    let leader = world.leader().unwrap();
+    world.leave_gap(leader);
+    world.routed(put("p", "value")).and_then(|_| world.routed(put("zz", "value"))).unwrap();
+    let operations = vec![Operation::DeleteRange { start: bytes("m"), end: Bytes::new() }];
+    world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
+    assert_eq!(world.head_on(leader), None);
+}
+
+#[test]
 fn a_snapshot_brings_keys_into_a_gap() {
     catches(Canary::GapsSurviveSnapshot, || {
         let mut world = cluster(&[]);

@@ -16,7 +16,7 @@ use crate::storage::engine::View;
 use crate::storage::key::user_span;
 use crate::types::Bounds;
 
-/// A request may pass so many times as many keys if they are deleted. Those in known gaps do not count.
+/// The limit of keys is this many times higher if deleted ones are included. Those in known gaps never count.
 const WITH_DELETED: usize = 10;
 
 /// The keyspace as one request sees it, and how much more of it that request may read.

@@ -1,7 +1,5 @@
 //! Scans that skip gaps find the same as those that do not, and their cost does not grow with the deleted keys.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 
 use super::random::Random;
@@ -112,7 +110,7 @@ fn the_head_of_a_queue_is_found_in_constant_time() {
 }
 
 #[test]
-fn so_is_the_head_behind_a_job_that_is_stuck() {
+fn jobs_that_are_stuck_do_not_slow_a_queue_down() {
     for (reverse, descending) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut replica = Replica::new(RUN);
         ["a", "z"].iter().for_each(|stuck| replica.put(stuck.as_bytes()));
@@ -127,50 +125,72 @@ fn so_is_the_head_behind_a_job_that_is_stuck() {
 }
 
 #[test]
-fn so_is_the_holder_of_a_lock_whose_keys_are_random() {
+fn random_keys_do_not_slow_a_lock_down() {
     let examined = most_examined(|number| job(number.wrapping_mul(0x9e37_79b9_7f4a_7c15)), &all(0, false));
     assert!(examined < 4 * RUN, "{examined}");
 }
 
 #[test]
-fn transactions_in_progress_still_skip_most_of_a_queue() {
-    const BEHIND: usize = 500;
-    let (mut replica, mut snapshots) = (Replica::new(RUN), VecDeque::new());
-    for number in 0..JOBS {
+fn the_cost_of_an_old_snapshot_follows_its_age_and_not_that_of_the_queue() {
+    let (mut replica, mut snapshots) = (Replica::new(RUN), Vec::new());
+    for number in 0..10 * JOBS {
         replica.put(&job(number));
-        snapshots.push_back((job(number), replica.now));
+        snapshots.push((job(number), replica.now));
         replica.scan(&all(1, false), replica.now);
         replica.delete(&job(number));
-        if snapshots.len() > BEHIND {
-            let (head, at) = snapshots.pop_front().unwrap();
-            let (found, examined) = replica.scan(&all(1, false), at);
-            let (changed, tested) = change(&replica.gaps.view(replica.engine.view()), &all(1, false), at);
-            assert_eq!([&found[0], &changed.unwrap().0], [&head; 2]);
-            assert!(examined.max(tested) <= RUN + 1, "job {number}: {examined} and {tested}");
+    }
+    for age in [1, 10, 100, 300, 1_000, 3_000, 10_000] {
+        let (head, at) = snapshots[snapshots.len() - age].clone();
+        let view = replica.gaps.view(replica.engine.view());
+        let ((found, examined), (changed, tested)) =
+            (rows(&view, &all(1, false), at), change(&view, &all(1, false), at));
+        assert_eq!([&found[0].key, &changed.unwrap().0], [&head; 2]);
+        assert!(examined.max(tested) <= 2 * RUN + age / 2, "{age}: {examined} and {tested}");
+        assert!(age < 100 || !replica.gaps.is_survey_due(), "{age}: these keys are in gaps");
+        replica.survey();
+    }
+}
+
+#[test]
+fn a_series_of_puts_into_a_gap_displaces_neither_its_rest_nor_others() {
+    for order in [|number| 1_000 + number, |number| 1_500 - number] as [fn(u64) -> u64; 2] {
+        let mut replica = Replica::new(RUN);
+        let key = |queue: &str, number| [queue.as_bytes(), &job(number)].concat();
+        for queues in [&["a"][..], &["high", "low"]] {
+            queues.iter().for_each(|queue| (0..1_000).for_each(|number| replica.delete(&key(queue, number))));
+            assert_eq!(replica.scan(&all(0, false), replica.now).1, queues.len() * 1_000);
         }
+        (0..500).for_each(|number| replica.put(&key("high", order(number))));
+        let (found, examined) = replica.scan(&all(0, false), replica.now);
+        assert_eq!((found.len(), examined), (500, 500));
     }
 }
 
 #[test]
-fn a_gap_outlasts_a_series_of_puts_into_it() {
-    let mut replica = Replica::new(RUN);
-    for number in 0..1_000 {
-        ["high", "low"].iter().for_each(|queue| replica.delete(&[queue.as_bytes(), &job(number)].concat()));
-    }
-    assert_eq!(replica.scan(&all(0, false), replica.now).1, 2_000);
-    (1_000..1_500).for_each(|number| replica.put(&[&b"high"[..], &job(number)].concat()));
-    let (found, examined) = replica.scan(&all(0, false), replica.now);
-    assert_eq!((found.len(), examined), (500, 500));
-}
-
-#[test]
-fn a_replica_only_keeps_the_gaps_that_were_found_last() {
+fn a_replica_keeps_the_gaps_that_are_new_or_large() {
     let mut replica = Replica::new(RUN);
     let queue = |queue: u64| Scan { start: job(queue * 100), end: job(queue * 100 + 50), ..all(0, false) };
-    (0..20_000).for_each(|number| replica.delete(&job(number)));
-    let mut examined = |number| replica.scan(&queue(number), replica.now).1;
-    assert!((0..200).all(|number| examined(number) == 50));
-    assert_eq!([199, 100, 50].map(examined), [0, 0, 50]);
+    let large = Scan { start: job(20_000), ..all(0, false) };
+    (0..30_000).for_each(|number| replica.delete(&job(number)));
+    assert_eq!(replica.scan(&large, replica.now).1, 10_000);
+    assert!((0..200).all(|number| replica.scan(&queue(number), replica.now).1 == 50));
+    // This gap is too large for the memory.
+    let long = Scan { start: [&job(60)[..], &[b'x'; 20_000]].concat().into(), end: job(99), ..all(0, false) };
+    let scans = [long.clone(), long, large, queue(199), queue(150), queue(50)];
+    assert_eq!(scans.map(|scan| replica.scan(&scan, replica.now).1), [38, 38, 0, 0, 0, 50]);
+}
+
+#[test]
+fn a_survey_takes_small_steps_unless_the_scan_has_delayed_the_store() {
+    let steps = |is_lent| {
+        let mut replica = Replica::new(RUN);
+        (0..1_000).for_each(|number| replica.delete(&job(number)));
+        let (gaps, view) = (&mut replica.gaps, replica.engine.view());
+        rows(&if is_lent { gaps.lend(view) } else { gaps.view(view) }, &all(0, false), replica.now);
+        let step = |_: &u32| gaps.survey(&replica.engine, 100).is_ok() && !gaps.is_survey_due();
+        (1..).find(step).unwrap()
+    };
+    assert_eq!([true, false].map(steps), [10, 1]);
 }
 
 #[test]
@@ -201,7 +221,7 @@ fn gaps_change_no_result() {
     for seed in 0..60 {
         let mut random = Random::new(seed);
         let (mut replica, keys) = (Replica::new(1 + random.below(4)), 10 + random.below(200));
-        let (mut view, mut plain) = (replica.gaps.view(replica.engine.view()), replica.engine.view());
+        let (mut view, mut plain) = (replica.gaps.lend(replica.engine.view()), replica.engine.view());
         let (mut newest, mut threshold) = (replica.now, Timestamp::ZERO);
         for _ in 0..1_500 {
             let chosen = key(random.below(keys));
@@ -216,7 +236,7 @@ fn gaps_change_no_result() {
                 51..65 => replica.gaps.survey(&replica.engine, 1 + random.below(30)).unwrap(),
                 _ => {
                     if newest < threshold || !random.one_in(3) {
-                        (view, plain) = (replica.gaps.view(replica.engine.view()), replica.engine.view());
+                        (view, plain) = (replica.gaps.lend(replica.engine.view()), replica.engine.view());
                         newest = replica.now;
                     }
                     let (start, end) = (key(random.below(keys)), chosen);

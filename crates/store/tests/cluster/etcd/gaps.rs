@@ -43,7 +43,10 @@ fn a_write_that_passes_too_many_deleted_keys_helps_the_next_one() {
 
 #[test]
 fn a_reader_finds_gaps_for_the_replica_but_does_not_hide_what_was_put_since() {
-    let mut world = cluster();
+    let mut world = cluster_with(|settings| {
+        // With one step for each heartbeat, the survey would not get far enough.
+        (settings.gap_keys, settings.limits.etcd_keys, settings.sweep_versions) = (4, 2, 1);
+    });
     leave_deleted_keys(&mut world);
     let reader = world.reader();
     let revision = world.run(put("07", ""));

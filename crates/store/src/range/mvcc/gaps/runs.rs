@@ -9,24 +9,33 @@ use crate::storage::engine::Span;
 use crate::storage::key::{after_versions, decode_value};
 use crate::types::Timestamp;
 
+/// Deleted keys in a row.
+#[derive(Debug)]
+pub(super) struct Run {
+    pub(super) span: Span,
+    /// How many of them the scan has passed. In a hint, this is 0 unless the store had to wait for that.
+    pub(super) keys: usize,
+}
+
 /// Follows one cursor, and leaves its hint when that is dropped.
 pub(super) struct Runs<'a> {
     hint: &'a Hint,
     /// The span of the cursor.
     scanned: Span,
-    /// The prefix of the last version, and a buffer for the bound above it.
-    key: Span,
+    delays_store: bool,
+    /// The prefix of the last version.
+    key: Vec<u8>,
     /// The newest version of that key so far, and whether it is a tombstone.
     newest: Option<(Timestamp, bool)>,
-    /// Both runs have the number of their deleted keys.
-    current: Option<(usize, Span)>,
-    longest: Option<(usize, Span)>,
+    buffer: Vec<u8>,
+    current: Option<Run>,
+    longest: Option<Run>,
 }
 
 impl<'a> Runs<'a> {
-    pub(super) fn new(hint: &'a Hint, scanned: &Span) -> Self {
-        let key = Span { start: Vec::new(), end: Vec::new() };
-        Self { hint, scanned: scanned.clone(), key, newest: None, current: None, longest: None }
+    pub(super) fn new(hint: &'a Hint, scanned: &Span, delays_store: bool) -> Self {
+        let (key, newest, buffer, current, longest) = Default::default();
+        Self { hint, scanned: scanned.clone(), delays_store, key, newest, buffer, current, longest }
     }
 
     /// Notes a seek. Only one to a bound counts, because the others may aim between two versions of a key.
@@ -42,15 +51,16 @@ impl<'a> Runs<'a> {
         extend(&mut self.current, start, end, 0);
     }
 
-    /// Notes a version. Among values, this copies nothing.
+    /// Notes a version. Values outside a run are ignored, so that ordinary scans copy no keys. The first key of a run
+    /// may therefore have one.
     pub(super) fn pass(&mut self, key: &[u8], stored: &[u8]) {
         let is_tombstone = decode_value(stored) == Ok(None);
         let is_needed = |runs: &Self| is_tombstone || runs.newest.is_some() || runs.current.is_some();
         // The scan itself reports damage.
         let Some(Ok((prefix, version))) = is_needed(self).then(|| split(key)) else { return };
-        if self.key.start != prefix {
+        if self.key != prefix {
             self.end_key();
-            prefix.clone_into(&mut self.key.start);
+            prefix.clone_into(&mut self.key);
         }
         if is_needed(self) {
             self.newest = self.newest.max(Some((version, is_tombstone)));
@@ -60,8 +70,8 @@ impl<'a> Runs<'a> {
     fn end_key(&mut self) {
         match self.newest.take() {
             Some((_, true)) => {
-                after_versions(&self.key.start, &mut self.key.end);
-                extend(&mut self.current, &self.key.start, &self.key.end, 1);
+                after_versions(&self.key, &mut self.buffer);
+                extend(&mut self.current, &self.key, &self.buffer, 1);
             }
             Some((_, false)) => self.end_run(),
             None => {}
@@ -69,15 +79,16 @@ impl<'a> Runs<'a> {
     }
 
     fn end_run(&mut self) {
-        let least = self.longest.as_ref().map_or(self.hint.least_keys, |(keys, _)| keys + 1);
-        if let Some(run) = self.current.take().filter(|(keys, _)| *keys >= least) {
+        let least = self.longest.as_ref().map_or(self.hint.least_keys, |run| run.keys + 1);
+        if let Some(run) = self.current.take().filter(|run| run.keys >= least) {
             self.longest = Some(run);
         }
     }
 }
 
-fn extend(run: &mut Option<(usize, Span)>, start: &[u8], end: &[u8], more_keys: usize) {
-    let (keys, span) = run.get_or_insert_with(|| (0, Span { start: start.to_vec(), end: end.to_vec() }));
+fn extend(run: &mut Option<Run>, start: &[u8], end: &[u8], more_keys: usize) {
+    let new = || Run { span: Span { start: start.to_vec(), end: end.to_vec() }, keys: 0 };
+    let Run { span, keys } = run.get_or_insert_with(new);
     *keys += more_keys;
     if *start < *span.start {
         start.clone_into(&mut span.start);
@@ -91,8 +102,8 @@ impl Drop for Runs<'_> {
     fn drop(&mut self) {
         self.end_key();
         self.end_run();
-        if let Some((_, span)) = self.longest.take() {
-            *self.hint.run() = Some(span);
+        if let Some(Run { span, keys }) = self.longest.take() {
+            *self.hint.run() = Some(Run { span, keys: if self.delays_store { keys } else { 0 } });
         }
     }
 }

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
-use super::{Gap, Gaps, after, overlapping, split};
+use super::list::{Gap, overlapping};
+use super::{Gaps, Run, after, split};
 use crate::range::{ReadBudget, StateError};
 use crate::storage::engine::{Cursor, Engine, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::key::decode_value;
@@ -15,31 +14,30 @@ impl Gaps {
         self.hint.run().is_some()
     }
 
-    /// Examines up to `keys` keys of the last run that a scan has found, if there is one. The rest is left for the next
-    /// call. `engine` must have every batch that was [applied](Gaps::applied).
+    /// Examines the last run that a scan has found, if there is one, and leaves what exceeds `keys` for the next call.
+    /// `engine` must have every batch that was [applied](Gaps::applied).
+    ///
+    /// If the scan has delayed the store, this takes as long as that did. Small steps could not get ahead of such scans.
     ///
     /// # Errors
     /// Every error is fatal: the replica must stop.
     pub(crate) fn survey(&mut self, engine: &impl Engine, keys: usize) -> Result<(), StateError> {
         let Some(run) = self.hint.run().take() else { return Ok(()) };
-        let (view, mut budget) = (engine.view(), ReadBudget::of_scan(keys));
-        self.surveys += 1;
-        let (known, surveyed) = (Arc::make_mut(&mut self.known), self.surveys);
-        let inside = overlapping(known, &run);
-        known[inside.clone()].iter_mut().for_each(|gap| gap.surveyed = surveyed);
-        for span in between(&known[inside], &run) {
-            let (start, end, deleted) = last_gap(&view, &span, &mut budget)?;
-            let rest = (end < span.end).then(|| Span { start: end.to_vec(), end: run.end.clone() });
-            if start < end {
-                let index = known.partition_point(|gap| gap.start < start);
-                known.insert(index, Gap { start, end, deleted, surveyed });
+        let (view, mut budget) = (engine.view().in_passing(), ReadBudget::of_scan(keys.max(run.keys)));
+        let list = Arc::make_mut(&mut self.list);
+        for span in between(overlapping(list.gaps(), &run.span), &run.span) {
+            let (gap, keys, deleted) = last_gap(&view, &span, &mut budget)?;
+            let rest =
+                (gap.end < span.end).then(|| Span { start: gap.end.clone(), end: run.span.end.clone() });
+            if !gap.is_empty() {
+                list.add(gap, keys, deleted);
             }
-            if let Some(rest) = rest {
-                self.hint.run().get_or_insert(rest);
+            if let Some(span) = rest {
+                self.hint.run().get_or_insert(Run { span, keys: 0 });
                 break;
             }
         }
-        self.shrink();
+        list.shrink();
         Ok(())
     }
 }
@@ -52,30 +50,31 @@ fn between(gaps: &[Gap], span: &Span) -> Vec<Span> {
     parts.map(|(start, end)| Span { start: start.to_vec(), end: end.to_vec() }).collect()
 }
 
-/// Reads a span until the budget is used up. Returns the bounds of what follows the last value, which may be empty, and
-/// the timestamp of the newest tombstone there.
+/// Reads a span until the budget is used up. Returns the part after the last value, which may be empty, with the number
+/// of its tombstones and the timestamp of the newest.
 fn last_gap(
     view: &impl View,
     span: &Span,
     budget: &mut ReadBudget,
-) -> Result<(Bytes, Bytes, Timestamp), StateError> {
-    let (mut start, mut deleted) = (Bytes::copy_from_slice(&span.start), Timestamp::ZERO);
+) -> Result<(Span, u64, Timestamp), StateError> {
+    let (mut gap, mut keys, mut deleted) = (span.clone(), 0, Timestamp::ZERO);
     let (mut cursor, mut prefix) = (view.cursor(span), Vec::new());
     cursor.seek(&span.start)?;
     while let Some((key, stored)) = cursor.entry() {
         let (found, version) = split(key)?;
         if !budget.takes_key() {
-            return Ok((start, Bytes::copy_from_slice(found), deleted));
+            gap.end = found.to_vec();
+            break;
         }
         if decode_value(stored)?.is_some() {
-            (start, deleted) = (after(found), Timestamp::ZERO);
+            (gap.start, keys, deleted) = (after(found), 0, Timestamp::ZERO);
         } else {
-            deleted = deleted.max(version);
+            (keys, deleted) = (keys + 1, deleted.max(version));
         }
         found.clone_into(&mut prefix);
         leave_key(&mut cursor, &prefix, budget)?;
     }
-    Ok((start, Bytes::copy_from_slice(&span.end), deleted))
+    Ok((gap, keys, deleted))
 }
 
 fn leave_key(cursor: &mut impl Cursor, prefix: &[u8], budget: &mut ReadBudget) -> Result<(), StateError> {

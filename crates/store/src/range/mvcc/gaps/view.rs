@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::Hint;
+use super::list::{Gap, List, containing, overlapping};
 use super::runs::Runs;
-use super::{Gap, Hint, containing, overlapping};
 use crate::canary::{Canary, planted};
 use crate::storage::engine::{Cursor, EngineError, Span, View};
 use crate::types::Timestamp;
@@ -14,8 +15,10 @@ use crate::types::Timestamp;
 #[derive(Clone, Debug)]
 pub struct GapView<V> {
     pub(super) view: V,
-    pub(super) gaps: Arc<Vec<Gap>>,
+    pub(super) list: Arc<List>,
     pub(super) hint: Arc<Hint>,
+    /// Whether the store waits while it is read.
+    pub(super) delays_store: bool,
 }
 
 impl<V: View> View for GapView<V> {
@@ -42,7 +45,8 @@ impl<V: View> View for GapView<V> {
     }
 
     fn cursor_at(&self, span: &Span, at: Timestamp) -> Self::Cursor<'_> {
-        let (gaps, runs) = (&self.gaps[overlapping(&self.gaps, span)], Runs::new(&self.hint, span));
+        let gaps = overlapping(self.list.gaps(), span);
+        let runs = Runs::new(&self.hint, span, self.delays_store);
         GapCursor { cursor: self.view.cursor(span), scan: Some(Scan { gaps, at, runs }) }
     }
 }
@@ -100,7 +104,10 @@ impl<'a, C: Cursor> GapCursor<'a, C> {
     ) -> Result<(), EngineError> {
         while let Some((scan, (key, stored))) = self.scan.as_mut().zip(self.cursor.entry()) {
             let Some(bound) = skip(scan, key) else {
-                scan.runs.pass(key, stored);
+                // A gap that is too new for this scan needs no survey either.
+                if containing(scan.gaps, key).is_none() {
+                    scan.runs.pass(key, stored);
+                }
                 break;
             };
             seek(&mut self.cursor, bound)?;
@@ -108,7 +115,7 @@ impl<'a, C: Cursor> GapCursor<'a, C> {
         Ok(())
     }
 
-    /// Skips before the first seek, too. After a sweep, that would have to pass the engine's marks of the removals.
+    /// Avoids even the first seek into a gap. If its keys were swept, the engine would pass its own tombstones for them.
     fn seek_with(
         &mut self,
         key: &[u8],
