@@ -62,13 +62,13 @@ fn forward_from<C: Cursor>(
 ) -> Result<Left, StateError> {
     let (mut prefix, mut target, mut buffer) = (Vec::new(), Vec::new(), Vec::new());
     while let Some((key, _)) = cursor.entry() {
-        prefix.clear();
-        prefix.extend(split_version(key)?.0);
+        let (found, newest) = split_version(key)?;
+        found.clone_into(&mut prefix);
         if !budget.takes_key() {
             return Ok(Left::From(user_key(&prefix, &mut buffer)?.to_vec()));
         }
         // The newest version at or below `at` is the first that is not above it.
-        if !pass(cursor, &prefix, budget, |version| version > at)? {
+        if newest > at && !pass(cursor, &prefix, budget, |version| version > at)? {
             seek_version(&prefix, at, &mut target);
             cursor.seek(&target)?;
         }
@@ -82,6 +82,8 @@ fn forward_from<C: Cursor>(
             }),
             None => ControlFlow::Continue(()),
         };
+        budget.read(stored.len());
+        cursor.next()?;
         if !pass(cursor, &prefix, budget, |_| true)? {
             after_versions(&prefix, &mut target);
             cursor.seek(&target)?;
