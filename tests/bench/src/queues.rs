@@ -77,11 +77,7 @@ impl QueuesOptions {
         if setup.tls.is_some() && self.only.contains(&Part::Jobs) {
             return Err(BenchError::Unable("jobs are not measured with TLS: add --only locks".to_owned()));
         }
-        let named =
-            self.systems.iter().map(|system| (format!("{system:?}").to_lowercase(), *system, setup.clone()));
-        let other = |kv_node| ("other".to_owned(), System::Ours, Setup { kv_node, ..setup.clone() });
-        let (sides, mut runs): (Vec<_>, _) =
-            (named.chain(self.other.clone().map(other)).collect(), Vec::new());
+        let (sides, mut runs) = (setup.sides(&self.systems, self.other.clone()), Vec::new());
         for &part in &self.only {
             for (side, system, setup) in &sides {
                 if (part, *system) != (Part::Jobs, System::Etcd) {

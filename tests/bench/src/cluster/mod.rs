@@ -85,6 +85,17 @@ pub struct Setup {
     pub tls: Option<Certificates>,
 }
 
+impl Setup {
+    /// Returns the sides of a comparison with their names: these systems, and then another kv-node.
+    pub fn sides(&self, systems: &[System], other: Option<PathBuf>) -> Vec<(String, System, Setup)> {
+        let named =
+            systems.iter().map(|system| (format!("{system:?}").to_lowercase(), *system, self.clone()));
+        let other =
+            other.map(|kv_node| ("other".to_owned(), System::Ours, Setup { kv_node, ..self.clone() }));
+        named.chain(other).collect()
+    }
+}
+
 /// The status that a server reports.
 #[derive(Clone, Copy, Debug)]
 pub struct Status {

@@ -66,13 +66,7 @@ impl EndureOptions {
         say!("seed {seed}");
         // The keys of etcd's API stay in one range.
         let setup = Setup { splits_by_itself: self.protocol != Protocol::Etcd, ..setup.clone() };
-        let named =
-            self.systems.iter().map(|system| (format!("{system:?}").to_lowercase(), *system, setup.clone()));
-        let other = self
-            .other
-            .clone()
-            .map(|kv_node| ("other".to_owned(), System::Ours, Setup { kv_node, ..setup.clone() }));
-        let (sides, mut runs): (Vec<_>, _) = (named.chain(other).collect(), Vec::new());
+        let (sides, mut runs) = (setup.sides(&self.systems, self.other.clone()), Vec::new());
         for part in &self.only {
             for (side, system, setup) in &sides {
                 say!("\n{part:?}, {side}");
