@@ -150,15 +150,12 @@ impl Shared {
     /// Begins a new stream, which takes over the queue from the one before.
     pub(super) fn outbound(self: &Arc<Self>) -> Outbound {
         let mut state = lock(&self.state);
-        state.generation += 1;
+        state.end_stream();
         let State { queue, awaited, generation, .. } = &mut *state;
         for item in queue {
             if let Some(unsent) = awaited.get_mut(item.id) {
                 unsent.generation = *generation;
             }
-        }
-        if let Some(before) = state.stream.take() {
-            before.wake();
         }
         Outbound { shared: self.clone(), generation: state.generation }
     }
@@ -247,8 +244,7 @@ impl Shared {
         };
         let mut state = lock(&self.state);
         let ended = state.generation;
-        state.generation += 1;
-        state.stream = None;
+        state.end_stream();
         state.failures = state.failures.saturating_add(1);
         state.down = Some((now + backoff.pause(state.failures), error.clone()));
         state.queued_bytes = 0;
@@ -314,6 +310,14 @@ impl Stream for Outbound {
 }
 
 impl State {
+    /// Lets the outgoing half of the current stream end. Until it does, its connection stays open, even without a reader.
+    fn end_stream(&mut self) {
+        self.generation += 1;
+        if let Some(stream) = self.stream.take() {
+            stream.wake();
+        }
+    }
+
     /// Takes the oldest requests from the queue: as many as fit into a message, but at least one.
     fn take(&mut self) -> Vec<BatchItem> {
         if self.queued_bytes <= MESSAGE_BYTES {

@@ -1,5 +1,6 @@
 //! Tests of the client against real nodes.
 
+mod connections;
 mod examples;
 mod faults;
 mod holds;

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 
 use crate::api::{RequestTimes, Watching};
 use crate::guard::Guard;
-use crate::net::Rooms;
+use crate::net::{Occupancy, Rooms};
 use crate::store_loop::{Handle, now};
 use crate::transport::TransportCounters;
 use page::{Labels, Page};
@@ -60,6 +60,8 @@ pub struct Sources {
     pub etcd: Arc<crate::etcd::Shared>,
     /// The memory for messages in transit.
     pub rooms: Rooms,
+    /// The connections of clients, and those of peers.
+    pub ports: [Occupancy; 2],
     /// The certificates, and the counts of refusals.
     pub guard: Guard,
 }
@@ -123,7 +125,8 @@ impl Collector for Shown {
         page.gauges("build", "Version of the program", [(version, 1.0)])?;
         page.gauge("ready", "1 if this node is ready for traffic", f64::from(u8::from(self.ready)))?;
         process::write(&mut page)?;
-        if let Some(Sources { handle, transport, times, watching, etcd, rooms, guard }) = &self.sources {
+        if let Some(Sources { handle, transport, times, watching, etcd, rooms, ports, guard }) = &self.sources
+        {
             threads::write(&mut page, handle)?;
             let times = times.methods().map(|(method, times)| (vec![("method", method.to_owned())], times));
             page.histograms("request_seconds", "Time from the arrival of a request to its answer", times)?;
@@ -132,6 +135,7 @@ impl Collector for Shown {
             security::write(&mut page, guard)?;
             rocks::write(&mut page, handle.databases())?;
             traffic::write(&mut page, transport, handle.counters().envelopes_sent.get())?;
+            traffic::write_connections(&mut page, ports)?;
             traffic::write_rooms(&mut page, rooms)?;
             traffic::write_snapshots(&mut page, &handle.snapshots().borrow())?;
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use access::Refusal;
 
 use super::page::{Labels, Page};
+use super::traffic;
 use crate::guard::{Certificates, Guard};
 
 pub(super) fn write(page: &mut Page<'_>, guard: &Guard) -> fmt::Result {
@@ -38,9 +39,7 @@ pub(super) fn write(page: &mut Page<'_>, guard: &Guard) -> fmt::Result {
         "Calls that lacked a right, whether they were refused or not",
         ungranted,
     )?;
-    let by_port = |[client, peer]: [u64; 2]| {
-        [(label("port", "client"), client as f64), (label("port", "peer"), peer as f64)]
-    };
+    let by_port = |counts: [u64; 2]| traffic::by_port(counts.map(|count| count as f64));
     page.counters("plain_connections", "Connections that arrived without TLS", by_port(totals.plain))?;
     page.counters(
         "failed_handshakes",

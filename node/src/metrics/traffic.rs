@@ -7,7 +7,7 @@ use store::types::FIRST_RANGE;
 
 use super::page::{Labels, Page};
 use super::replica::by_range;
-use crate::net::Rooms;
+use crate::net::{Occupancy, Rooms};
 use crate::store_loop::SnapshotSummary;
 use crate::transport::TransportCounters;
 
@@ -65,6 +65,17 @@ pub(super) fn write(page: &mut Page<'_>, transport: &TransportCounters, handed: 
     }
     let waiting = handed.saturating_sub(transport.sent.get() + transport.dropped.get());
     page.gauge("transport_waiting_envelopes", "Envelopes waiting to be sent to peers", waiting as f64)
+}
+
+pub(super) fn write_connections(page: &mut Page<'_>, ports: &[Occupancy; 2]) -> fmt::Result {
+    page.gauges("connections", "Open connections", by_port(ports.each_ref().map(|port| port.open() as f64)))?;
+    let limits = by_port(ports.each_ref().map(|port| port.limit as f64));
+    page.gauges("connections_limit", "The limit on open connections", limits)
+}
+
+/// Labels the values for the ports of clients and of peers.
+pub(super) fn by_port([client, peer]: [f64; 2]) -> [(Labels, f64); 2] {
+    [("client", client), ("peer", peer)].map(|(port, value)| (vec![("port", port.to_owned())], value))
 }
 
 pub(super) fn write_rooms(page: &mut Page<'_>, rooms: &Rooms) -> fmt::Result {

@@ -96,6 +96,12 @@ impl Listener {
         self.address
     }
 
+    /// Returns a view of how many connections are open.
+    #[must_use]
+    pub fn occupancy(&self) -> Occupancy {
+        Occupancy { places: Arc::clone(&self.places), limit: self.most.min(Semaphore::MAX_PERMITS) }
+    }
+
     /// Registers the socket with the current runtime.
     ///
     /// # Errors
@@ -159,6 +165,19 @@ impl Listener {
             door.clone().secured(accepted)
         });
         (accepting, servers.collect())
+    }
+}
+
+/// How many connections a listener has, and may have.
+#[derive(Clone, Debug)]
+pub struct Occupancy {
+    places: Arc<Semaphore>,
+    pub(crate) limit: usize,
+}
+
+impl Occupancy {
+    pub(crate) fn open(&self) -> usize {
+        self.limit - self.places.available_permits()
     }
 }
 

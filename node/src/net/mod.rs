@@ -16,7 +16,7 @@ mod unpacked;
 pub use connection::{Connection, Remote};
 pub(crate) use deadline::Deadline;
 pub(crate) use drain::stop_begins;
-pub use listener::{Accepted, Listener};
+pub use listener::{Accepted, Listener, Occupancy};
 pub(crate) use log_throttle::LogThrottle;
 pub(crate) use open_files::{ConnectionLimits, raise_open_files};
 pub use request_memory::RequestMemory;

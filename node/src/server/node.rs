@@ -208,6 +208,7 @@ impl Node {
             transport: Arc::clone(&transport),
             times: Arc::clone(&times),
             rooms: rooms.clone(),
+            ports: [listeners.0.occupancy(), listeners.1.occupancy()],
             guard: book.guard().clone(),
         });
         let election_timeout = config.election_timeout;
