@@ -72,7 +72,8 @@ struct Link {
     /// Once this has changed, new requests take a new stream. This one only waits for its answers.
     reconnects: watch::Receiver<()>,
     state: Mutex<State>,
-    filled: Notify,
+    /// Notified when the queue is filled, and when the link is closed.
+    changed: Notify,
 }
 
 #[derive(Default)]
@@ -163,7 +164,7 @@ impl Forwarder {
         });
         let link = links.entry(hop).or_insert_with(|| {
             let reconnects = self.book.guard().reconnects();
-            let link = Arc::new(Link { reconnects, state: Mutex::default(), filled: Notify::new() });
+            let link = Arc::new(Link { reconnects, state: Mutex::default(), changed: Notify::new() });
             let receiver = receiver((self.cluster)(), hop.node);
             tokio::spawn(run(Arc::clone(&link), self.book.clone(), hop, receiver));
             link
@@ -220,18 +221,19 @@ impl Link {
         state.queue.push_back((item, caller, place));
         drop(state);
         if wake {
-            self.filled.notify_one();
+            self.changed.notify_one();
         }
     }
 
     /// Waits until there are requests to send, and returns them. From here on they may be executed.
-    async fn take(&self) -> ForwardRequest {
+    /// Returns `None` once the link is closed.
+    async fn take(&self) -> Option<ForwardRequest> {
         loop {
-            let batch = lock(&self.state).take();
+            let batch = lock(&self.state).take()?;
             if !batch.items.is_empty() {
-                return batch;
+                return Some(batch);
             }
-            self.filled.notified().await;
+            self.changed.notified().await;
         }
     }
 
@@ -277,13 +279,15 @@ impl Link {
             state.queue.clear();
             std::mem::take(&mut state.waiting)
         };
+        // Until the outgoing half of the stream ends, its connection stays open, even without a reader.
+        self.changed.notify_one();
         waiting.into_values().for_each(Waiting::lose);
     }
 }
 
 impl State {
-    /// Takes as many items as fit into a batch, but at least one if there is any.
-    fn take(&mut self) -> ForwardRequest {
+    /// Takes as many items as fit into a batch, but at least one if there is any. `None` if the link is closed.
+    fn take(&mut self) -> Option<ForwardRequest> {
         let (mut items, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
         while let Some((.., place)) = self.queue.front()
             && (items.is_empty() || bytes + place.num_permits() <= BATCH_BYTES)
@@ -296,7 +300,7 @@ impl State {
             items.push(item);
             callers.push(caller);
         }
-        ForwardRequest { items, callers }
+        (!self.closed).then_some(ForwardRequest { items, callers })
     }
 
     /// Removes requests from the queue that have reached their deadline, so that it does not grow if the leader does
@@ -349,10 +353,7 @@ async fn stream_to(link: &Arc<Link>, book: &AddressBook, hop: Hop, receiver: &st
     else {
         return;
     };
-    let requests = stream::unfold(Arc::clone(link), async |link| {
-        let batch = link.take().await;
-        Some((batch, link))
-    });
+    let requests = stream::unfold(Arc::clone(link), async |link| Some((link.take().await?, link)));
     let mut client = ForwardClient::new(channel)
         .max_decoding_message_size(PEER_MESSAGE_BYTES)
         .max_encoding_message_size(PEER_MESSAGE_BYTES);

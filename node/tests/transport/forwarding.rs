@@ -157,6 +157,21 @@ fn a_request_is_never_sent_again_and_the_next_one_uses_a_new_stream() {
     });
 }
 
+/// Otherwise its connection would stay open for good, also after each idle minute.
+#[test]
+fn a_stream_that_is_given_up_is_ended() {
+    block_on(async {
+        let mut leader = Leader::start();
+        let mut forwarding = Forwarding::to_leader(&leader);
+        forwarding.ask(1, 0, get());
+        let mut session = leader.accept().await;
+        session.next().await.unwrap();
+        session.stop_answering();
+        assert!(matches!(forwarding.refusals(1).await[..], [(1, Kind::NoLeader(_))]));
+        assert_eq!(session.next().await, None);
+    });
+}
+
 #[test]
 fn requests_that_cannot_be_sent_are_not_executed() {
     block_on(async {

@@ -47,6 +47,11 @@ impl Session {
         Some(self.read.remove(0))
     }
 
+    /// Ends the answers, but goes on reading.
+    pub fn stop_answering(&mut self) {
+        self.answers = unbounded_channel().0;
+    }
+
     pub fn answer(&self, results: Vec<BatchResult>) {
         self.answers.send(Ok(BatchResponse { results })).unwrap();
     }
