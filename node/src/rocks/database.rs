@@ -252,5 +252,8 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
     // Limits the size of RocksDB's own LOG file.
     options.set_max_log_file_size(8 << 20);
     options.set_keep_log_file_num(3);
+    // The manifest grows with every flush, by default to 1 GiB, and a start reads all of it into memory. RocksDB raises
+    // this limit to six times what the current files need.
+    options.set_max_manifest_file_size(1 << 20);
     Ok(options)
 }

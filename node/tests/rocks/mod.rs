@@ -9,6 +9,7 @@ mod filters;
 pub(crate) mod full;
 mod install;
 mod kill;
+mod manifest;
 mod moves;
 mod parallel;
 mod passing;
