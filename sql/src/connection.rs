@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use socket2::{SockRef, TcpKeepalive};
 use sql_session::{Event, Gateway, Login, Session, fatal_message};
 use sql_txn::Database;
 use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
@@ -23,6 +24,8 @@ use crate::socket::Socket;
 
 /// How long a client may take to say who it is, and then to prove that.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
+/// The interval between TCP keep-alives. By Linux's defaults, a client that has vanished is found after ten of them.
+const PROBE: Duration = Duration::from_secs(30);
 /// The memory of an idle session with its buffers, in bytes.
 const SESSION_BYTES: usize = 96 << 10;
 
@@ -45,6 +48,11 @@ pub struct Shared {
 pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     // Without this, answers are only slower.
     let _ = socket.set_nodelay(true);
+    // A client whose machine is gone would otherwise keep its place, its temporary tables and its memory for good.
+    let probes = TcpKeepalive::new().with_time(PROBE).with_interval(PROBE);
+    if let Err(error) = SockRef::from(&socket).set_tcp_keepalive(&probes) {
+        tracing::debug!(%error, "a connection is not probed");
+    }
     let (socket, greeting) =
         match timeout(STARTUP_TIME, handshake::greet(socket, shared.certificates.as_deref())).await {
             Ok(Ok(greeted)) => greeted,

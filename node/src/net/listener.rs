@@ -213,11 +213,6 @@ impl Door {
             async move {
                 let (socket, place) = accepted?;
                 let answers = Answers::new(&door.response_memory);
-                if door.with_http1 {
-                    // HTTP/1.1 has no pings that would find a client that has vanished.
-                    SockRef::from(&socket)
-                        .set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE).with_interval(PROBE))?;
-                }
                 let accepted = door.guard.accept(door.port, door.with_http1, socket).await;
                 let (stream, pass) = accepted.inspect_err(|error| door.tell(error))?;
                 let connection = Connection::new(stream, place, answers).with_http1(door.with_http1);
@@ -263,8 +258,7 @@ impl Accepting {
                 continue;
             };
             match Arc::clone(&self.places).try_acquire_owned() {
-                // Answers are small and must not wait for more to come.
-                Ok(place) if socket.set_nodelay(true).is_ok() => return (socket, place),
+                Ok(place) if set_options(&socket).is_ok() => return (socket, place),
                 Ok(_) => {}
                 Err(_) => self.refuse(socket),
             }
@@ -283,6 +277,13 @@ impl Accepting {
             );
         }
     }
+}
+
+fn set_options(socket: &TcpStream) -> io::Result<()> {
+    // Answers are small and must not wait for more to come.
+    socket.set_nodelay(true)?;
+    // HTTP/1.1 has no pings that would find a client that has vanished.
+    SockRef::from(socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE).with_interval(PROBE))
 }
 
 /// For the HTTP server, which has no TLS.
@@ -338,6 +339,14 @@ mod tests {
         for ip in loopbacks {
             TcpStream::connect((ip, port)).await.unwrap();
         }
+    }
+
+    #[tokio::test]
+    async fn connections_of_any_port_are_probed() {
+        let listener = Listener::open("test", (Ipv4Addr::LOCALHOST, 0).into(), 1).unwrap();
+        let _client = TcpStream::connect(listener.address()).await.unwrap();
+        let (socket, _) = listener.accept().unwrap().next().await;
+        assert!(SockRef::from(&socket).keepalive().unwrap());
     }
 
     #[tokio::test]

@@ -173,3 +173,23 @@ async fn connections_are_limited() {
     drop(second);
     wait_until("there is a place", async || Connection::open(gateway.address).await.ok()).await;
 }
+
+/// A client whose machine has vanished closes nothing. Without probes, it would keep its place for good.
+#[tokio::test]
+async fn idle_connections_are_probed() {
+    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let _connection = gateway.connect().await;
+    let port = format!(":{:04X}", gateway.address.port());
+    let timer = async || {
+        let sockets = std::fs::read_to_string("/proc/net/tcp").unwrap();
+        sockets.lines().find_map(|line| {
+            let [_, local, _, state, _, timer, ..] = Vec::from_iter(line.split_whitespace())[..] else {
+                return None;
+            };
+            // State 1 is an open connection, and timer 2 its keep-alive, in hundredths of a second.
+            let left = timer.strip_prefix("02:").filter(|_| local.ends_with(&port) && state == "01")?;
+            u64::from_str_radix(left, 16).ok()
+        })
+    };
+    assert!(wait_until("a probe is due", timer).await <= 60 * 100);
+}
