@@ -6,6 +6,7 @@ mod builds;
 mod commits;
 mod copy;
 mod dependencies;
+mod drops;
 mod explain;
 mod faults;
 mod interruptions;

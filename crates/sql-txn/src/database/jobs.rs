@@ -3,17 +3,36 @@
 //! A job has no owner: every gateway works on all that it finds. Ids are never reused, so nobody writes under the prefix
 //! of a job, and a step that is repeated does no harm. Steps only delete, so they also work while disk space is low.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use sql_catalog::keys;
 use sql_types::Result;
 
 use crate::{Condition, Outcome, Span, Store, Write};
 
 const POLL: Duration = Duration::from_secs(1);
-/// The most keys that a step deletes. Larger writes would hold up those of clients.
+/// The most keys that a step deletes, with those of its jobs. Larger writes would hold up those of clients.
 const STEP_KEYS: usize = 500;
+/// The most jobs that share their first step. One statement can leave hundreds, which would otherwise pile up.
+const TOGETHER: usize = 32;
+
+struct Job {
+    key: Bytes,
+    /// Where data may be left.
+    rest: Span,
+}
+
+impl Job {
+    fn of(key: Bytes) -> Option<Self> {
+        let prefix = key.slice(keys::JOBS.len()..);
+        // The grant of the gateway may reach further than its own data.
+        let is_own = prefix.starts_with(keys::PREFIX) && prefix.len() > keys::JOBS.len();
+        is_own.then(|| Self { key, rest: Span::prefix(prefix) })
+    }
+}
 
 pub(super) async fn run(store: &dyn Store) {
     loop {
@@ -24,37 +43,45 @@ pub(super) async fn run(store: &dyn Store) {
 }
 
 async fn run_all(store: &dyn Store) -> Result<()> {
+    let limits = store.limits();
+    let step_keys = STEP_KEYS.min(limits.operations).min(limits.request_bytes / limits.key_bytes / 2).max(2);
     let mut rest = Some(Span::prefix(keys::JOBS));
     while let Some(span) = rest {
         let (page, _) = store.scan(span, false, usize::MAX, None).await?;
-        for (job, _) in page.rows {
-            run_one(store, job).await?;
+        let jobs = Vec::from_iter(page.rows.into_iter().filter_map(|(key, _)| Job::of(key)));
+        for jobs in jobs.chunks(TOGETHER.min(step_keys / 2)) {
+            // Large jobs go on alone, so that a write does not involve many ranges.
+            for job in step(store, jobs, step_keys).await? {
+                let mut left = vec![job];
+                while !left.is_empty() {
+                    left = step(store, &left, step_keys).await?;
+                }
+            }
         }
         rest = page.rest;
     }
     Ok(())
 }
 
-async fn run_one(store: &dyn Store, job: Bytes) -> Result<()> {
-    let prefix = job.slice(keys::JOBS.len()..);
-    // The grant of the gateway may reach further than its own data.
-    if !prefix.starts_with(keys::PREFIX) || prefix.len() <= keys::JOBS.len() {
-        return Ok(());
-    }
-    let limits = store.limits();
-    let step = STEP_KEYS.min(limits.operations - 1).min(limits.request_bytes / limits.key_bytes / 2).max(1);
-    let mut rest = Some(Span::prefix(prefix));
-    while let Some(span) = rest {
-        let (page, _) = store.scan(span, false, step, None).await?;
-        rest = page.rest;
-        let done = rest.is_none().then(|| job.clone());
-        let changes =
-            Vec::from_iter(page.rows.into_iter().map(|(key, _)| key).chain(done).map(|key| (key, None)));
-        if changes.is_empty() {
-            continue;
+/// Deletes at most `most` keys, which must be enough for two of each job. Returns the jobs that have more, or none if
+/// another gateway is ahead.
+async fn step(store: &dyn Store, jobs: &[Job], most: usize) -> Result<Vec<Job>> {
+    let each = most / jobs.len() - 1;
+    let pages = try_join_all(jobs.iter().map(|job| store.scan(job.rest.clone(), false, each, None))).await?;
+    // The job of a table includes those of its indexes.
+    let (mut deleted, mut left) = (BTreeSet::new(), Vec::new());
+    for (job, (page, _)) in jobs.iter().zip(pages) {
+        deleted.extend(page.rows.into_iter().map(|(key, _)| key));
+        match page.rest {
+            Some(rest) => left.push(Job { key: job.key.clone(), rest }),
+            None => _ = deleted.insert(job.key.clone()),
         }
-        let write = Write { conditions: vec![Condition::Exists(job.clone())], changes, priority: None };
-        let Outcome::Applied(_) = store.write(write).await? else { break };
     }
-    Ok(())
+    if deleted.is_empty() {
+        return Ok(left);
+    }
+    let conditions = Vec::from_iter(jobs.iter().map(|job| Condition::Exists(job.key.clone())));
+    let changes = Vec::from_iter(deleted.into_iter().map(|key| (key, None)));
+    let outcome = store.write(Write { conditions, changes, priority: None }).await?;
+    Ok(if matches!(outcome, Outcome::Applied(_)) { left } else { Vec::new() })
 }
