@@ -82,6 +82,11 @@ class WatchTest(ClusterTest):
 
             self.assertEqual(self.next_events(self.watch(one_key(self.key), receive=receive)), [(b"", b"1")])
 
+    def test_watch_that_is_dropped_makes_room_for_others(self) -> None:
+        # A node accepts 128 on a connection.
+        for _ in range(200):
+            self.assertEqual(next(Watch(self.channel, one_key(self.key))).events, [])
+
     def test_refusals_end_a_watch(self) -> None:
         self.assertRaisesRegex(Refused, "invalid", self.watch, Keys(b"b", b"a"))
         for reason, code in (

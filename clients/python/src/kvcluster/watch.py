@@ -6,6 +6,7 @@ import math
 import random
 import threading
 import time
+import weakref
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -67,7 +68,7 @@ class Watch:
         self._setback: grpc.RpcError | None = None
         self._waits_since = math.inf
         self._closed = threading.Event()
-        threading.Thread(target=self._end_silences, daemon=True).start()
+        threading.Thread(target=self._end_silences, args=(weakref.ref(self), self._closed), daemon=True).start()
         with self._closing_after(timeout):
             response = self._response()
         if response is None or self._closed.is_set():
@@ -145,11 +146,14 @@ class Watch:
         if (stream := self._stream) is not None:
             stream.cancel()
 
-    def _end_silences(self) -> None:
-        # gRPC has no timeout for a single response.
-        while not self._closed.wait(LONGEST_SILENCE / 10):
-            if time.monotonic() - self._waits_since > LONGEST_SILENCE:
-                self._hang_up()
+    @staticmethod
+    def _end_silences(reference: "weakref.ref[Watch]", closed: threading.Event) -> None:
+        """gRPC has no timeout for a single response. This thread must not keep the watch alive, so that gRPC cancels
+        the stream of one that is dropped."""
+        while not closed.wait(LONGEST_SILENCE / 10) and (watch := reference()) is not None:
+            if time.monotonic() - watch._waits_since > LONGEST_SILENCE:
+                watch._hang_up()
+            del watch
 
     @contextlib.contextmanager
     def _closing_after(self, seconds: float) -> Iterator[None]:
