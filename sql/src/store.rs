@@ -56,6 +56,22 @@ impl ClusterStore {
     fn reading(&self, at: Option<u64>) -> Client {
         self.client.with_consistency(at.map_or(Consistency::Linearizable, Consistency::Snapshot))
     }
+
+    /// Reads the first page of a scan of `span`.
+    async fn page(&self, scan: Scan, span: Span, reverse: bool, at: Option<u64>) -> Result<(Page, Moment)> {
+        let scan = if reverse { scan.reverse() } else { scan };
+        let answer = self.reading(at).scan_entries(&scan).await.map_err(sql_error)?;
+        self.witness.check()?;
+        let rest = answer.resume.map(|resume| match reverse {
+            true => Span { end: resume, ..span },
+            false => Span { start: resume, ..span },
+        });
+        let rows = answer.entries.into_iter().map(|row| (row.key, row.value)).collect();
+        Ok((
+            Page { rows, rest: rest.filter(|rest| rest.start < rest.end) },
+            Moment { timestamp: answer.timestamp, barrier: answer.barrier },
+        ))
+    }
 }
 
 impl Store for ClusterStore {
@@ -89,21 +105,13 @@ impl Store for ClusterStore {
         limit: usize,
         at: Option<u64>,
     ) -> BoxFuture<'_, Result<(Page, Moment)>> {
-        Box::pin(async move {
-            let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64);
-            let scan = if reverse { scan.reverse() } else { scan };
-            let answer = self.reading(at).scan_entries(&scan).await.map_err(sql_error)?;
-            self.witness.check()?;
-            let rest = answer.resume.map(|resume| match reverse {
-                true => Span { end: resume, ..span },
-                false => Span { start: resume, ..span },
-            });
-            let rows = answer.entries.into_iter().map(|row| (row.key, row.value)).collect();
-            Ok((
-                Page { rows, rest: rest.filter(|rest| rest.start < rest.end) },
-                Moment { timestamp: answer.timestamp, barrier: answer.barrier },
-            ))
-        })
+        let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64);
+        Box::pin(self.page(scan, span, reverse, at))
+    }
+
+    fn scan_keys(&self, span: Span, limit: usize) -> BoxFuture<'_, Result<Page>> {
+        let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64).keys_only();
+        Box::pin(async move { Ok(self.page(scan, span, false, None).await?.0) })
     }
 
     fn send(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {

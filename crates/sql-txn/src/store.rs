@@ -29,6 +29,11 @@ pub trait Store: Send + Sync {
         at: Option<u64>,
     ) -> BoxFuture<'_, Result<(Page, Moment)>>;
 
+    /// Like a linearizable [`Store::scan`] from the start, but the values may be left out.
+    fn scan_keys(&self, span: Span, limit: usize) -> BoxFuture<'_, Result<Page>> {
+        Box::pin(async move { Ok(self.scan(span, false, limit, None).await?.0) })
+    }
+
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
     ///
     /// The write must have a condition that asks the clock, so call this only through `write`.

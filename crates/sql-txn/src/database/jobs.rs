@@ -47,7 +47,7 @@ async fn run_all(store: &dyn Store) -> Result<()> {
     let step_keys = STEP_KEYS.min(limits.operations).min(limits.request_bytes / limits.key_bytes / 2).max(2);
     let mut rest = Some(Span::prefix(keys::JOBS));
     while let Some(span) = rest {
-        let (page, _) = store.scan(span, false, usize::MAX, None).await?;
+        let page = store.scan_keys(span, usize::MAX).await?;
         let jobs = Vec::from_iter(page.rows.into_iter().filter_map(|(key, _)| Job::of(key)));
         for jobs in jobs.chunks(TOGETHER.min(step_keys / 2)) {
             // Large jobs go on alone, so that a write does not involve many ranges.
@@ -67,10 +67,10 @@ async fn run_all(store: &dyn Store) -> Result<()> {
 /// another gateway is ahead.
 async fn step(store: &dyn Store, jobs: &[Job], most: usize) -> Result<Vec<Job>> {
     let each = most / jobs.len() - 1;
-    let pages = try_join_all(jobs.iter().map(|job| store.scan(job.rest.clone(), false, each, None))).await?;
+    let pages = try_join_all(jobs.iter().map(|job| store.scan_keys(job.rest.clone(), each))).await?;
     // The job of a table includes those of its indexes.
     let (mut deleted, mut left) = (BTreeSet::new(), Vec::new());
-    for (job, (page, _)) in jobs.iter().zip(pages) {
+    for (job, page) in jobs.iter().zip(pages) {
         deleted.extend(page.rows.into_iter().map(|(key, _)| key));
         match page.rest {
             Some(rest) => left.push(Job { key: job.key.clone(), rest }),
