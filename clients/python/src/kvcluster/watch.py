@@ -134,7 +134,8 @@ class Watch:
             return None if self._closed.is_set() else next(self._stream, None)
         except grpc.RpcError as error:
             if not self._closed.is_set():
-                self._setback = error
+                # Its traceback refers to this watch, which would then outlive its last user.
+                self._setback = error.with_traceback(None)
                 # A node that was removed from the cluster refuses, but the others go on.
                 if _kind(error) != "wrong_cluster":
                     _raise_if_final(error)
