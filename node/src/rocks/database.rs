@@ -255,5 +255,7 @@ pub(super) fn options(pieces: Pieces) -> Result<Options, Cause> {
     // The manifest grows with every flush, by default to 1 GiB, and a start reads all of it into memory. RocksDB raises
     // this limit to six times what the current files need.
     options.set_max_manifest_file_size(1 << 20);
+    // For a moment there are two manifests, and the disk may be nearly full.
+    options.set_manifest_preallocation_size(256 << 10);
     Ok(options)
 }
