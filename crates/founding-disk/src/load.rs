@@ -1,4 +1,5 @@
-//! Adds the rows of a backup to an engine that no store runs on. So nothing is swept, and rows may come in any order.
+//! Adds the rows of a backup to an engine that no store runs on. So nothing is swept, no version is sought before the next
+//! flush, and rows may come in any order.
 
 use founding::{Digest, plan};
 use proto::admin::v1::{FoundingPlan, KeySpan};

@@ -1,4 +1,4 @@
-//! A get or a condition only reads the tables that have its key.
+//! A get or a condition only reads the tables that have its key, and none if a memtable has it.
 
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, Term};
@@ -77,6 +77,28 @@ fn gets_of_absent_keys_read_hardly_any_blocks() {
     cursor.seek(&version(&7_u32.to_be_bytes(), Timestamp(9))).expect("the read should succeed");
     let next = version(&8_u32.to_be_bytes(), Timestamp(1));
     assert_eq!(cursor.entry().map(|(key, _)| key), Some(&next[..]), "a cursor must not use the filters");
+}
+
+#[test]
+fn gets_of_keys_that_were_just_written_read_no_table() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = with_even_keys(&folder);
+    write(&engine, (0..KEYS).map(|key| 2 * key), 2);
+    let (view, cached) = (engine.view(), || engine.gauge().levels().cache_bytes);
+    let before = cached();
+    assert!((0..KEYS).all(|key| seek(&view, 2 * key, 9) == Some(2)));
+    assert_eq!(cached(), before);
+}
+
+#[test]
+fn a_version_that_is_removed_from_the_memtable_hides_nothing() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = with_even_keys(&folder);
+    write(&engine, [4].into_iter(), 2);
+    let (before, mut removal) = (engine.view(), Batch::default());
+    removal.delete(version(&4_u32.to_be_bytes(), Timestamp(2)));
+    engine.write(removal).expect("the write should succeed");
+    assert_eq!([&before, &engine.view()].map(|view| seek(view, 4, 9)), [Some(2), Some(1)]);
 }
 
 #[test]

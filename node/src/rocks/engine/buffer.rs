@@ -183,11 +183,13 @@ mod tests {
         let (engine, _folder) = open();
         let read_and_write = |thread: u8| {
             let (model, mut rng) = (MemoryEngine::default(), StdRng::seed_from_u64(thread.into()));
-            for step in 0..5_000_u32 {
-                let (key, at) = ([thread, rng.random_range(0..20)], rng.random_range(0..5));
+            for step in 0..5_000_u64 {
+                // The versions of a key are put in order.
+                let (key, now) = ([thread, rng.random_range(0..20)], step / 200);
+                let at = now.saturating_sub(rng.random_range(0..5));
                 let mut batch = Batch::default();
                 match rng.random_range(0..3) {
-                    0 => batch.put(version(&key, Timestamp(at)), step.to_string()),
+                    0 => batch.put(version(&key, Timestamp(now)), step.to_string()),
                     1 => batch.delete(version(&key, Timestamp(at))),
                     _ => assert_eq!(seek(&engine, &key, at), seek(&model, &key, at), "step {step}"),
                 }

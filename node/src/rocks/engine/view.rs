@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
+use rocksdb::{DBRawIterator, ReadOptions, ReadTier, Snapshot};
 use self_cell::self_cell;
 use store::storage::engine::{Cursor, EngineError, Span, View};
 
@@ -21,11 +21,11 @@ pub struct RocksView {
     failure: Option<Arc<EngineError>>,
 }
 
-/// The iterators that have sought a version, and can do so again.
-type Idle<'a> = Mutex<Vec<DBRawIterator<'a>>>;
+/// The seekers that have sought a version, and can do so again.
+type Idle<'a> = Mutex<Vec<Seeker<'a>>>;
 
 self_cell!(
-    /// A snapshot with its idle iterators, at most one for each thread. They keep the memtables and files of their time.
+    /// A snapshot with its idle seekers, at most one for each thread. They keep the memtables and files of their time.
     struct Seekers {
         owner: Arc<Pinned>,
 
@@ -61,10 +61,40 @@ impl RocksView {
     }
 }
 
+/// Finds versions of single keys. It looks in the memtables first, because an iterator seeks in every table that has the
+/// key, and a key that is often written is in all of them.
+struct Seeker<'a> {
+    pinned: &'a Pinned,
+    memtables: DBRawIterator<'a>,
+    /// Created when it is first needed.
+    everything: Option<DBRawIterator<'a>>,
+}
+
+impl<'a> Seeker<'a> {
+    fn new(pinned: &'a Pinned) -> Self {
+        Self { pinned, memtables: key_iterator(pinned, ReadTier::Memtable), everything: None }
+    }
+
+    /// Returns the entry of the newest version that is not above `version`.
+    fn seek(&mut self, version: &[u8]) -> Result<Option<(&[u8], &[u8])>, EngineError> {
+        // The versions of a key are written and flushed in order, so those in tables are older than any that is found here.
+        self.memtables.seek(version);
+        check(&self.memtables)?;
+        if let Some(entry) = self.memtables.item() {
+            return Ok(Some(entry));
+        }
+        let everything = self.everything.get_or_insert_with(|| key_iterator(self.pinned, ReadTier::All));
+        everything.seek(version);
+        check(everything)?;
+        Ok(everything.item())
+    }
+}
+
 /// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
-fn seeker(pinned: &Pinned) -> DBRawIterator<'_> {
+fn key_iterator(pinned: &Pinned, tier: ReadTier) -> DBRawIterator<'_> {
     let mut options = read_options();
     options.set_prefix_same_as_start(true);
+    options.set_read_tier(tier);
     pinned.borrow_dependent().raw_iterator_opt(options)
 }
 
@@ -98,14 +128,14 @@ impl View for RocksView {
     ) -> Result<Option<T>, EngineError> {
         self.check()?;
         let Some(seekers) = &self.seekers else {
-            return seek(&mut seeker(&self.pinned), &version, found);
+            return Ok(Seeker::new(&self.pinned).seek(&version)?.map(|(key, value)| found(key, value)));
         };
         seekers.with_dependent(|pinned, idle| {
             let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
             let reused = idle().pop();
-            let mut iterator = reused.unwrap_or_else(|| seeker(pinned));
-            let found = seek(&mut iterator, &version, found)?;
-            idle().push(iterator);
+            let mut seeker = reused.unwrap_or_else(|| Seeker::new(pinned));
+            let found = seeker.seek(&version)?.map(|(key, value)| found(key, value));
+            idle().push(seeker);
             Ok(found)
         })
     }
@@ -123,16 +153,6 @@ impl View for RocksView {
         });
         RocksCursor { view: self, within }
     }
-}
-
-fn seek<T>(
-    iterator: &mut DBRawIterator<'_>,
-    key: &[u8],
-    found: impl FnOnce(&[u8], &[u8]) -> T,
-) -> Result<Option<T>, EngineError> {
-    iterator.seek(key);
-    check(iterator)?;
-    Ok(iterator.item().map(|(key, value)| found(key, value)))
 }
 
 /// An iterator is invalid if there is no such entry, or because of an error.

@@ -9,6 +9,7 @@ use super::sorted::{Place, Record, SortedMap};
 use super::{Choose, DiskFault, Faults, lock};
 use crate::storage::engine::{Batch, Change, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
 use crate::storage::garbage::{Collector, Dropped};
+use crate::storage::key::filter_prefix;
 use crate::types::Timestamp;
 
 /// An in-memory [`Engine`].
@@ -27,6 +28,8 @@ struct Shared {
     persisted: SortedMap,
     /// The batches that are in `current` but not in `persisted`, oldest first.
     pending: VecDeque<Changes>,
+    /// Whether one of them may have put versions out of order.
+    needs_flush: bool,
     collector: Collector,
     stagings: BTreeMap<String, MemoryEngine>,
     /// Bytes that estimates add for each of these keys.
@@ -87,6 +90,7 @@ impl MemoryEngine {
             current: shared.persisted.clone(),
             persisted: shared.persisted.clone(),
             pending: VecDeque::new(),
+            needs_flush: false,
             collector: Collector::default(),
             stagings: stagings.collect(),
             overestimated: shared.overestimated.clone(),
@@ -102,6 +106,7 @@ impl MemoryEngine {
         let kept = choose(shared.pending.len() + 1);
         shared.flush_oldest(kept);
         shared.pending.clear();
+        shared.needs_flush = false;
         shared.collector = Collector::default();
         shared.current = shared.persisted.clone();
         *lock(&shared.faults) = Faults::default();
@@ -140,6 +145,7 @@ impl Shared {
         for batch in self.pending.drain(..batches.min(self.pending.len())) {
             apply(&mut self.persisted, &batch);
         }
+        self.needs_flush &= !self.pending.is_empty();
     }
 
     fn change(&mut self, action: &'static str) -> Result<(), EngineError> {
@@ -158,6 +164,14 @@ fn apply(map: &mut SortedMap, changes: &Changes) {
             None => map.remove(key),
         }
     }
+}
+
+/// Returns whether a change puts a version of a key that has a newer one.
+fn is_outdated(map: &SortedMap, change: &Change) -> bool {
+    let Change::Put { key, .. } = change else { return false };
+    let prefix = filter_prefix(key);
+    prefix.len() < key.len()
+        && map.at(map.lower_bound(prefix)).is_some_and(|(newest, _)| newest[..] < key[..])
 }
 
 fn clear(map: &mut SortedMap, span: &Span) {
@@ -195,6 +209,7 @@ impl Engine for MemoryEngine {
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
         let mut shared = lock(&self.shared);
         shared.change("write")?;
+        shared.needs_flush |= batch.changes.iter().any(|change| is_outdated(&shared.current, change));
         let change = |change| match change {
             Change::Put { key, value } => (Bytes::from(key), Some(value)),
             Change::Delete { key } => (Bytes::from(key), None),
@@ -206,7 +221,8 @@ impl Engine for MemoryEngine {
     }
 
     fn view(&self) -> MemoryView {
-        MemoryView { map: lock(&self.shared).current.clone() }
+        let shared = lock(&self.shared);
+        MemoryView { map: shared.current.clone(), needs_flush: shared.needs_flush }
     }
 
     fn flush(&self) -> Result<(), EngineError> {
@@ -305,7 +321,7 @@ impl Engine for MemoryEngine {
     }
 
     fn adopt(&self, spans: &[Span], staging: &Self) -> Result<(), EngineError> {
-        let MemoryView { map } = staging.view();
+        let MemoryView { map, .. } = staging.view();
         let mut place = map.lower_bound(&[]);
         let mut entries = std::iter::from_fn(|| {
             let (key, record) = map.at(place)?;
@@ -320,7 +336,7 @@ impl Engine for MemoryEngine {
     }
 
     fn estimate(&self, spans: &[Span]) -> Result<Estimate, EngineError> {
-        let MemoryView { map } = self.view();
+        let MemoryView { map, .. } = self.view();
         let mut bytes = 0;
         for (at, span) in spans.iter().enumerate() {
             let mut place = map.lower_bound(&span.start);
@@ -344,6 +360,7 @@ impl Engine for MemoryEngine {
 #[derive(Clone, Debug)]
 pub struct MemoryView {
     map: SortedMap,
+    needs_flush: bool,
 }
 
 impl View for MemoryView {
@@ -351,6 +368,19 @@ impl View for MemoryView {
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         read(&self.map, key)
+    }
+
+    fn seek_version<T>(
+        &self,
+        version: Vec<u8>,
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        if self.needs_flush {
+            return Err(refused("versions were written out of order, and are read before a flush"));
+        }
+        let next = self.map.at(self.map.lower_bound(&version));
+        let own = next.filter(|(key, _)| key.starts_with(filter_prefix(&version)));
+        own.map(|(key, record)| check(key, record).map(|()| found(key, &record.value))).transpose()
     }
 
     fn cursor(&self, span: &Span) -> MemoryCursor<'_> {

@@ -5,7 +5,9 @@ use raft::{ClusterId, DiskId, LogIndex, NodeId, RangeId, ReplicaId};
 
 use super::*;
 use crate::storage::engine::{Batch, Engine, EngineError, Span, View};
+use crate::storage::key::version;
 use crate::storage::log_store::{DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use crate::types::Timestamp;
 
 fn put(key: &[u8]) -> Batch {
     let mut batch = Batch::default();
@@ -28,6 +30,20 @@ fn a_failed_flush_never_succeeds_on_retry() {
     assert!(view.get(b"a").is_ok_and(|found| found.is_some()));
     assert_eq!(view.get(b"b"), Ok(None));
     assert_eq!(engine.flush(), Ok(()));
+}
+
+#[test]
+fn versions_that_are_written_out_of_order_are_only_sought_after_a_flush() {
+    let (engine, key) = (MemoryEngine::default(), |at| version(b"a", Timestamp(at)));
+    let newest = || engine.seek_version(key(9), |found, _| found.to_vec());
+    for at in [1, 3, 3] {
+        engine.write(put(&key(at))).expect("there is no fault");
+        assert_eq!(newest(), Ok(Some(key(at))));
+    }
+    engine.write(put(&key(2))).expect("there is no fault");
+    assert!(matches!(newest(), Err(EngineError::Refused { .. })));
+    engine.flush().expect("there is no fault");
+    assert_eq!(newest(), Ok(Some(key(3))));
 }
 
 #[test]
