@@ -145,8 +145,8 @@ pub trait Engine: Clone {
     /// Applies a batch. It is visible to every view created afterwards, and durable with the next flush that starts
     /// after this call.
     ///
-    /// If it puts a version of a key that already has a newer one, [`View::seek_version`] must not be used until then.
-    /// That may stop at what was written last.
+    /// If it puts a version of a key that already has a newer one, [`View::seek_version`] must not be used before that
+    /// flush, because it may stop at what was written last.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.

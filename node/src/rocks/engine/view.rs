@@ -75,18 +75,22 @@ impl<'a> Seeker<'a> {
         Self { pinned, memtables: key_iterator(pinned, ReadTier::Memtable), everything: None }
     }
 
-    /// Returns the entry of the newest version that is not above `version`.
-    fn seek(&mut self, version: &[u8]) -> Result<Option<(&[u8], &[u8])>, EngineError> {
+    /// Implements [`View::seek_version`].
+    fn seek<T>(
+        &mut self,
+        version: &[u8],
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
         // The versions of a key are written and flushed in order, so those in tables are older than any that is found here.
         self.memtables.seek(version);
         check(&self.memtables)?;
-        if let Some(entry) = self.memtables.item() {
-            return Ok(Some(entry));
+        if let Some((key, value)) = self.memtables.item() {
+            return Ok(Some(found(key, value)));
         }
         let everything = self.everything.get_or_insert_with(|| key_iterator(self.pinned, ReadTier::All));
         everything.seek(version);
         check(everything)?;
-        Ok(everything.item())
+        Ok(everything.item().map(|(key, value)| found(key, value)))
     }
 }
 
@@ -128,13 +132,13 @@ impl View for RocksView {
     ) -> Result<Option<T>, EngineError> {
         self.check()?;
         let Some(seekers) = &self.seekers else {
-            return Ok(Seeker::new(&self.pinned).seek(&version)?.map(|(key, value)| found(key, value)));
+            return Seeker::new(&self.pinned).seek(&version, found);
         };
         seekers.with_dependent(|pinned, idle| {
             let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
             let reused = idle().pop();
             let mut seeker = reused.unwrap_or_else(|| Seeker::new(pinned));
-            let found = seeker.seek(&version)?.map(|(key, value)| found(key, value));
+            let found = seeker.seek(&version, found)?;
             idle().push(seeker);
             Ok(found)
         })
