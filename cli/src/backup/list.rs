@@ -1,9 +1,8 @@
 //! Shows what a place holds.
 
 use backup::storage::Storage;
-use backup::{At, Branch, Catalog, Choice, Layer, Time};
+use backup::{Branch, Catalog, Layer, Time};
 use indicatif::HumanBytes;
-use proto::backup::v1::{File, Manifest};
 use serde_json::Value;
 
 use super::Stored;
@@ -14,28 +13,22 @@ use crate::output::{Format, Object, print};
 /// How many of the newest intervals a summary has, so that it stays short.
 const INTERVALS: usize = 16;
 
-fn sum(layer: &Manifest, of: impl Fn(&File) -> u64) -> u64 {
-    let etcd = layer.etcd.iter().flat_map(|etcd| etcd.keys.iter().chain(&etcd.leases));
-    layer.spans.iter().chain(etcd).flat_map(|span| &span.files).map(of).sum()
-}
-
 /// Describes a layer.
-pub fn layer(layer: &Manifest) -> (Object, String) {
+pub fn layer(layer: &Layer) -> (Object, String) {
     let kind = if layer.after.is_some() { "changes" } else { "base" };
-    let (rows, bytes, time) =
-        (sum(layer, |of| of.rows), sum(layer, |of| of.stored_bytes), Time(layer.wall_millis));
-    let revision = layer.etcd.as_ref().map(|etcd| etcd.revision);
+    let Layer { id, rows, stored_bytes: bytes, etcd_revision: revision, .. } = layer;
+    let time = Time(layer.wall_millis);
     let etcd = revision.map(|revision| format!(", etcd revision {revision}")).unwrap_or_default();
     let object = Object::default()
         .with("kind", kind)
-        .with("layer", layer.layer.as_str())
+        .with("layer", id.as_str())
         .with("cluster_id", layer.cluster_id.as_str())
         .with("time", time.to_string())
         .timestamp("timestamp", layer.timestamp)
-        .with("rows", rows)
-        .with("stored_bytes", bytes)
-        .with("etcd_revision", revision);
-    (object, format!("{kind} {} at {time}, rows: {rows}, {}{etcd}", layer.layer, HumanBytes(bytes)))
+        .with("rows", *rows)
+        .with("stored_bytes", *bytes)
+        .with("etcd_revision", *revision);
+    (object, format!("{kind} {id} at {time}, rows: {rows}, {}{etcd}", HumanBytes(*bytes)))
 }
 
 fn verified(base: &Layer) -> Option<Time> {
@@ -50,7 +43,7 @@ pub fn restorable(catalog: &Catalog, cluster: Option<&str>) -> (Object, String) 
     let interval = |(from, to): &(Time, Time)| {
         Object::default().with("from", from.to_string()).with("to", to.to_string())
     };
-    let latest = catalog.choose(&Choice { at: At::Latest, cluster: cluster.map(str::to_owned), layer: None });
+    let latest = catalog.latest(cluster);
     let verified =
         branches.iter().flat_map(|branch| &branch.bases).filter_map(|base| verified(base.layer)).max();
     let object = Object::default()
@@ -77,15 +70,14 @@ pub(super) async fn run(
     }
     warn_of_unreadable(&catalog);
     for branch in branches {
-        let (count, bytes) =
-            (branch.changes().count(), branch.changes().map(|of| sum(of, |file| file.stored_bytes)).sum());
+        let (count, bytes) = (branch.changes().count(), branch.changes().map(|of| of.stored_bytes).sum());
         if !format.json {
             print(format, Object::default(), || {
                 format!("{branch}\n  layers of changes: {count}, {}", HumanBytes(bytes))
             })?;
         }
         for base in &branch.bases {
-            let ((object, text), verified) = (layer(&base.layer.manifest), verified(base.layer));
+            let ((object, text), verified) = (layer(base.layer), verified(base.layer));
             let note = verified.map(|time| format!(", verified {time}")).unwrap_or_default();
             print(format, object.with("verified", verified.map(|time| time.to_string())), || {
                 format!("  {text}{note}")

@@ -3,6 +3,7 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
+use backup::Layer;
 use backup::retention::prune;
 use backup::storage::Storage;
 use backup::worker::{Options, Report, Wanted, Worker};
@@ -52,7 +53,7 @@ pub struct Take {
 }
 
 fn show(layer: &Manifest, format: Format) -> std::io::Result<()> {
-    let (object, text) = list::layer(layer);
+    let (object, text) = list::layer(&Layer::of(layer));
     print(format, object, || text)
 }
 

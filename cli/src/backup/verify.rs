@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use backup::storage::Storage;
-use backup::{At, Chain, Choice, Piece, Time};
+use backup::{Chain, Piece, Time};
 use bytes::Bytes;
 use clap::{Args as ClapArgs, ValueHint};
 use client::{Client, Scan};
@@ -71,7 +71,7 @@ async fn read(storage: &Storage, pieces: &[Piece<'_>], progress: &ProgressBar) -
 /// Compares the etcd keyspace in the files of a base, and the one that was restored, with the digest of the base.
 async fn check_etcd(
     storage: &Storage,
-    alone: &Chain<'_>,
+    alone: &Chain,
     restored: Digest,
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
@@ -118,12 +118,15 @@ impl Verify {
 
     async fn verify(&self, storage: &Storage, progress: &ProgressBar) -> Result<(Object, String), Failure> {
         let catalog = storage.catalog(None).await?;
-        let (branch, latest) =
-            catalog.choose(&Choice { at: At::Latest, cluster: self.stored.cluster.clone(), layer: None })?;
-        let base = latest.base;
-        let alone = Chain::of(base);
-        let earlier = branch.bases.iter().rfind(|of| of.layer.manifest.timestamp < base.timestamp);
-        let other_path = earlier.and_then(|earlier| branch.chain_from(*earlier, base.timestamp));
+        let (branch, latest) = catalog.latest(self.stored.cluster.as_deref())?;
+        let latest = latest.load(storage).await?;
+        let base = &latest.base;
+        let alone = Chain::of(base.clone());
+        let earlier = branch.bases.iter().rfind(|of| of.layer.timestamp < base.timestamp);
+        let other_path = match earlier.and_then(|earlier| branch.chain_from(*earlier, base.timestamp)) {
+            Some(chain) => Some(chain.load(storage).await?),
+            None => None,
+        };
         for (keys, expected) in runs(base, self.scratch_bytes.get()) {
             let differs = |what: &str| {
                 let (start, end) = (quoted(&keys.start, false), quoted(&keys.end, false));
@@ -164,7 +167,7 @@ impl Verify {
     async fn restore(
         &self,
         storage: &Storage,
-        chain: &Chain<'_>,
+        chain: &Chain,
         keys: &KeySpan,
         progress: &ProgressBar,
     ) -> Result<(Digest, Digest), Failure> {

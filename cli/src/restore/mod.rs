@@ -76,27 +76,32 @@ pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> 
 impl RestoreArgs {
     async fn catalog(&self, storage: &Storage) -> Result<Catalog, Failure> {
         let mut catalog = storage.catalog(None).await?;
-        catalog.layers.retain(|layer| !self.without.contains(&layer.manifest.layer));
+        catalog.layers.retain(|layer| !self.without.contains(&layer.id));
         catalog.unreadable.retain(|of| !self.without.contains(&of.folder.layer));
         Ok(catalog)
     }
 
     /// Returns the layers for the state that is asked for. `begun` is the one that an interrupted restore has chosen,
     /// which was the latest then.
-    fn chain<'a>(&self, catalog: &'a Catalog, begun: Option<Choice>) -> Result<Chain<'a>, Failure> {
+    async fn chain(
+        &self,
+        storage: &Storage,
+        catalog: &mut Catalog,
+        begun: Option<Choice>,
+    ) -> Result<Chain, Failure> {
         let asked = Choice { at: self.at, cluster: self.cluster.clone(), layer: self.layer.clone() };
         let choice = match begun.filter(|_| self.at == At::Latest && self.layer.is_none()) {
             Some(begun) => Choice { cluster: asked.cluster, ..begun },
             None => asked,
         };
-        let (_, chain) = catalog.choose(&choice)?;
+        let chain = catalog.choose(storage, &choice).await?;
         warn_of_unreadable(catalog);
         Ok(chain)
     }
 }
 
 /// Says which state a chain gives.
-fn state(chain: &Chain<'_>) -> String {
+fn state(chain: &Chain) -> String {
     let time = Time::of(chain.timestamp).min(Time(chain.last().wall_millis));
     format!("cluster {} as of {time} (timestamp {})", chain.base.cluster_id, chain.timestamp)
 }

@@ -40,12 +40,12 @@ pub(super) async fn restore(
     if begun.is_none() {
         check_empty(&nodes)?;
     }
-    let catalog = args.catalog(storage).await?;
+    let mut catalog = args.catalog(storage).await?;
     let another = || {
         let advice = "repeat that command, or undo it with `kvctl recover cancel`";
         Failure::Refused(format!("these nodes are restoring another state, or with other options: {advice}"))
     };
-    let chain = match args.chain(&catalog, begun.as_ref().map(choice)) {
+    let chain = match args.chain(storage, &mut catalog, begun.as_ref().map(choice)).await {
         Err(Failure::Usage(_)) if stored.is_some() => return Err(another()),
         chosen => chosen?,
     };
@@ -71,15 +71,10 @@ pub(super) async fn restore(
             return Ok(result(&nodes[0].status.cluster_id, &chain, "was already restored from"));
         }
         None => {
-            let of_cluster = catalog
-                .layers
-                .iter()
-                .map(|layer| &layer.manifest)
-                .filter(|of| of.cluster_id == own.cluster_id);
+            let of_cluster = catalog.layers.iter().filter(|of| of.cluster_id == own.cluster_id);
             // Clients may have used a cluster that was restored from the same backup before.
-            let revisions =
-                catalog.layers.iter().filter_map(|layer| Some(layer.manifest.etcd.as_ref()?.revision));
-            let uses_etcd = of_cluster.clone().any(|layer| layer.etcd.is_some());
+            let revisions = catalog.layers.iter().filter_map(|layer| layer.etcd_revision);
+            let uses_etcd = of_cluster.clone().any(|layer| layer.etcd_revision.is_some());
             let etcd_revision = revisions.max().filter(|_| uses_etcd).unwrap_or(0);
             let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
             let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
@@ -121,7 +116,7 @@ pub async fn restore_trial(
     endpoint: &str,
     dialer: &Dialer,
     storage: &Storage,
-    chain: &Chain<'_>,
+    chain: &Chain,
     keys: &KeySpan,
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
@@ -139,7 +134,7 @@ pub async fn restore_trial(
 async fn found(
     founders: &mut Founders,
     storage: &Storage,
-    chain: &Chain<'_>,
+    chain: &Chain,
     keys: &KeySpan,
     progress: &ProgressBar,
     advise: fn(Failure) -> Failure,
@@ -154,11 +149,11 @@ async fn found(
     founders.open().await.map_err(advise)
 }
 
-fn etcd_pieces<'a>(plan: &FoundingPlan, chain: &Chain<'a>) -> Vec<Piece<'a>> {
+fn etcd_pieces<'a>(plan: &FoundingPlan, chain: &'a Chain) -> Vec<Piece<'a>> {
     if plan.etcd_revision > 0 { chain.etcd_pieces() } else { Vec::new() }
 }
 
-fn result(cluster_id: &str, chain: &Chain<'_>, what: &str) -> (Object, String) {
+fn result(cluster_id: &str, chain: &Chain, what: &str) -> (Object, String) {
     let Origin { cluster_id: source, layer, timestamp, .. } = origin(chain);
     let object = Object::default()
         .with("cluster_id", cluster_id)
@@ -167,7 +162,7 @@ fn result(cluster_id: &str, chain: &Chain<'_>, what: &str) -> (Object, String) {
     (object.timestamp("timestamp", timestamp), format!("cluster {cluster_id} {what} {}", state(chain)))
 }
 
-fn origin(chain: &Chain<'_>) -> Origin {
+fn origin(chain: &Chain) -> Origin {
     let (cluster_id, layer) = (chain.base.cluster_id.clone(), chain.end().to_owned());
     Origin { cluster_id, layer, timestamp: chain.timestamp, ..Origin::default() }
 }
@@ -235,7 +230,7 @@ fn disk_bytes(file: &File) -> u64 {
 }
 
 /// Returns what a chain has of some keys. The ranges are those of the time of its base.
-fn source(chain: &Chain<'_>, keys: &KeySpan) -> Source {
+fn source(chain: &Chain, keys: &KeySpan) -> Source {
     let later = chain.base.split_keys.iter().filter(|split| keys.contains(&split.key));
     let later = later.map(|split| PlannedRange {
         start: split.key.clone(),
@@ -267,7 +262,7 @@ fn source(chain: &Chain<'_>, keys: &KeySpan) -> Source {
 }
 
 /// Returns the policy of a chain as a cluster stores it, already in effect.
-fn policy(chain: &Chain<'_>, nodes: &[Founder]) -> Result<Bytes, Failure> {
+fn policy(chain: &Chain, nodes: &[Founder]) -> Result<Bytes, Failure> {
     let Some(policy) = chain.last().policy.clone() else { return Ok(Bytes::new()) };
     access::check_policy(&policy)
         .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
@@ -286,7 +281,7 @@ fn policy(chain: &Chain<'_>, nodes: &[Founder]) -> Result<Bytes, Failure> {
     Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
 }
 
-fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain<'_>) -> Result<(), Failure> {
+fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain) -> Result<(), Failure> {
     // Every node gets the etcd keyspace, and has it twice while it builds the tables.
     let etcd: u64 = etcd_pieces(plan, chain).iter().map(|piece| 2 * disk_bytes(piece.file)).sum();
     let needed = |plan: &FoundingPlan, node| {

@@ -55,8 +55,8 @@ pub(super) async fn restore(
     let (start, end) = Scan::prefix(parse(prefix, format.hex)?).bounds();
     let (keys, target) = (KeySpan { start, end }, Running(connect(connection).await?));
     let import = Import::open(&target, keys.clone(), new_prefix.clone()).await?;
-    let catalog = args.catalog(storage).await?;
-    let chain = args.chain(&catalog, import.resumes())?;
+    let mut catalog = args.catalog(storage).await?;
+    let chain = args.chain(storage, &mut catalog, import.resumes()).await?;
     let pieces = import.pieces(&chain)?;
     storage.check_files(&pieces).await?;
     let progress = progress("{spinner} {bytes} of {total_bytes} read, {bytes_per_sec}, {elapsed}");

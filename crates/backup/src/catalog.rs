@@ -3,21 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use founding::Keys;
-use proto::admin::v1::KeySpan;
-use proto::backup::v1::{File, Manifest, Span, Verification};
-
-use crate::Error;
-use crate::storage::{Flaw, Folder};
-
-/// A complete layer.
-#[derive(Clone, PartialEq, Debug)]
-pub struct Layer {
-    /// Its manifest.
-    pub manifest: Manifest,
-    /// Its last verification, if it is a base that has had one.
-    pub verification: Option<Verification>,
-}
+use crate::chain::Step;
+use crate::parts::Points;
+use crate::storage::{Flaw, Folder, Storage};
+use crate::{Chain, Error, Layer};
 
 /// What a place holds.
 #[derive(Clone, Debug, Default)]
@@ -41,14 +30,6 @@ pub struct Unreadable {
     pub why: String,
 }
 
-/// The versions that are taken from a layer: those above `after` and up to `until`.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Step<'a> {
-    pub(crate) layer: &'a Manifest,
-    pub(crate) after: u64,
-    pub(crate) until: u64,
-}
-
 /// A base on a [`Branch`].
 #[derive(Clone, Copy, Debug)]
 pub struct Base<'a> {
@@ -62,91 +43,61 @@ pub struct Base<'a> {
 #[derive(Clone, Debug)]
 pub struct Branch<'a> {
     /// The newest layer.
-    pub head: &'a Manifest,
+    pub head: &'a Layer,
     /// The bases, oldest first. Without any, a layer is missing and nothing can be restored.
     pub bases: Vec<Base<'a>>,
     /// The changes, oldest first.
-    pub(crate) steps: Vec<Step<'a>>,
-}
-
-/// The layers that give the state at one timestamp.
-#[derive(Clone, Debug)]
-pub struct Chain<'a> {
-    /// The base.
-    pub base: &'a Manifest,
-    /// The timestamp.
-    pub timestamp: u64,
-    pub(crate) steps: Vec<Step<'a>>,
-}
-
-/// The rows that are taken from one file.
-#[derive(Clone, Debug)]
-pub struct Piece<'a> {
-    /// The layer.
-    pub layer: &'a Manifest,
-    /// Its span with the file.
-    pub span: &'a Span,
-    /// The file.
-    pub file: &'a File,
-    pub(crate) keys: KeySpan,
-    pub(crate) after: u64,
-    pub(crate) until: u64,
-}
-
-/// Returns the id under which the layers after this one know it.
-pub(crate) fn end_of(layer: &Manifest) -> &str {
-    layer.parts.last().map_or(&layer.layer, |last| &last.layer)
+    pub(crate) steps: Vec<Step<&'a Layer>>,
 }
 
 impl Catalog {
     /// Returns the layer of changes that stands for each id. One that was folded stands for its parts.
-    fn changes(&self) -> BTreeMap<&str, &Manifest> {
-        let all = || self.layers.iter().map(|layer| &layer.manifest).filter(|layer| layer.after.is_some());
-        let single = all().filter(|layer| layer.parts.is_empty()).map(|layer| (layer.layer.as_str(), layer));
+    fn changes(&self) -> BTreeMap<&str, &Layer> {
+        let all = || self.layers.iter().filter(|layer| layer.after.is_some());
+        let single = all().filter(|layer| layer.parts.is_empty()).map(|layer| (layer.id.as_str(), layer));
         let folded = all().flat_map(|layer| layer.parts.iter().map(move |part| (part.layer.as_str(), layer)));
-        let ends = all().filter(|layer| !layer.parts.is_empty()).map(|layer| (end_of(layer), layer));
+        let ends = all().filter(|layer| !layer.parts.is_empty()).map(|layer| (layer.end(), layer));
         let mut changes = BTreeMap::new();
         changes.extend(single.chain(folded).chain(ends));
         changes
     }
 
     /// Returns the layers of changes for which a folded one stands in, each with that one.
-    pub(crate) fn folded(&self) -> Vec<(&Manifest, &Manifest)> {
+    pub(crate) fn folded(&self) -> Vec<(&Layer, &Layer)> {
         let changes = self.changes();
-        let layers = self.layers.iter().map(|layer| &layer.manifest);
-        let stand_ins = layers.filter_map(|layer| Some((layer, *changes.get(end_of(layer))?)));
-        stand_ins.filter(|(layer, stand_in)| layer.layer != stand_in.layer).collect()
+        let stand_ins = self.layers.iter().filter_map(|layer| Some((layer, *changes.get(layer.end())?)));
+        stand_ins.filter(|(layer, stand_in)| layer.id != stand_in.id).collect()
     }
 
     /// Returns all branches, in the order in which they end.
     #[must_use]
     pub fn branches(&self) -> Vec<Branch<'_>> {
         let changes = self.changes();
-        let used = || changes.iter().filter(|(id, layer)| **id == end_of(layer)).map(|(_, layer)| *layer);
+        let used = || changes.iter().filter(|(id, layer)| **id == layer.end()).map(|(_, layer)| *layer);
         let parents: BTreeSet<&str> = used().map(|layer| layer.parent.as_str()).collect();
-        let heads = used().filter(|layer| !parents.contains(end_of(layer)));
+        let heads = used().filter(|layer| !parents.contains(layer.end()));
         let mut branches: Vec<_> = heads.map(|head| self.branch(head, &changes)).collect();
         let placed = branches.iter().flat_map(|branch| &branch.bases);
-        let placed: BTreeSet<&str> = placed.map(|base| base.layer.manifest.layer.as_str()).collect();
-        for layer in self.bases().filter(|base| !placed.contains(base.manifest.layer.as_str())) {
+        let placed: BTreeSet<&str> = placed.map(|base| base.layer.id.as_str()).collect();
+        for layer in self.bases().filter(|base| !placed.contains(base.id.as_str())) {
             let bases = vec![Base { layer, steps_before: 0 }];
-            branches.push(Branch { head: &layer.manifest, bases, steps: Vec::new() });
+            branches.push(Branch { head: layer, bases, steps: Vec::new() });
         }
         branches.sort_by_key(|branch| (branch.head.wall_millis, branch.head.timestamp));
         branches
     }
 
     pub(crate) fn bases(&self) -> impl DoubleEndedIterator<Item = &Layer> {
-        self.layers.iter().filter(|layer| layer.manifest.after.is_none())
+        self.layers.iter().filter(|layer| layer.after.is_none())
     }
 
-    fn branch<'a>(&'a self, head: &'a Manifest, changes: &BTreeMap<&str, &'a Manifest>) -> Branch<'a> {
+    fn branch<'a>(&'a self, head: &'a Layer, changes: &BTreeMap<&str, &'a Layer>) -> Branch<'a> {
         let (mut steps, mut next) = (Vec::new(), Some((head, head.timestamp)));
         // The limit ends a cycle, which only a forged manifest could make.
         while let Some((layer, until)) = next.filter(|_| steps.len() < changes.len()) {
             let after = layer.after.unwrap_or(until);
             steps.push(Step { layer, after, until });
-            let fits = |parent: &&Manifest| {
+            let fits = |parent: &&Layer| {
                 parent.cluster_id == head.cluster_id
                     && parent.after <= Some(after)
                     && after <= parent.timestamp
@@ -156,8 +107,8 @@ impl Catalog {
         steps.reverse();
         let mut branch = Branch { head, bases: Vec::new(), steps };
         let points = branch.points();
-        for layer in self.bases().filter(|base| base.manifest.cluster_id == head.cluster_id) {
-            let Manifest { layer: id, parent, timestamp, .. } = &layer.manifest;
+        for layer in self.bases().filter(|base| base.cluster_id == head.cluster_id) {
+            let Layer { id, parent, timestamp, .. } = layer;
             let point = [id, parent].into_iter().find_map(|id| points.get(&(id.as_str(), *timestamp)));
             branch.bases.extend(point.map(|steps_before| Base { layer, steps_before: *steps_before }));
         }
@@ -178,17 +129,30 @@ impl Catalog {
         })
     }
 
+    /// Records why a manifest cannot be used, or returns the error if it is not the fault of the object.
+    pub(crate) fn add_unreadable(&mut self, folder: Folder, error: Error) -> Result<(), Error> {
+        let Error::Object { flaw, .. } = error else { return Err(error) };
+        self.unreadable.push(Unreadable { folder, flaw, why: error.to_string() });
+        Ok(())
+    }
+
     /// Returns whether the state at the end of a layer can be restored, so that changes may follow it.
-    pub(crate) fn can_restore(&self, layer: &str, timestamp: u64) -> bool {
-        let is_base = |of: &Manifest| of.timestamp == timestamp && (of.layer == layer || of.parent == layer);
+    pub(crate) async fn can_restore(
+        &mut self,
+        storage: &Storage,
+        cluster_id: &str,
+        layer: &str,
+        timestamp: u64,
+    ) -> Result<bool, Error> {
+        self.recall_points(storage, &Points::from([(cluster_id.to_owned(), [timestamp].into())])).await?;
+        let is_base = |of: &Layer| of.timestamp == timestamp && (of.id == layer || of.parent == layer);
         let has_base = |branch: &Branch<'_>| {
-            let first = branch.bases.first().filter(|first| first.layer.manifest.timestamp <= timestamp);
+            let first = branch.bases.first().filter(|first| first.layer.timestamp <= timestamp);
             first
                 .zip(branch.points().get(&(layer, timestamp)))
                 .is_some_and(|(first, at)| first.steps_before <= *at)
         };
-        !layer.is_empty()
-            && (self.bases().any(|base| is_base(&base.manifest)) || self.branches().iter().any(has_base))
+        Ok(!layer.is_empty() && (self.bases().any(is_base) || self.branches().iter().any(has_base)))
     }
 }
 
@@ -201,23 +165,20 @@ impl<'a> Branch<'a> {
             points.extend(parts.map(|part| ((part.layer.as_str(), part.timestamp), at)));
             points.insert((step.layer.parent.as_str(), step.after), at);
         }
-        points.insert((end_of(self.head), self.head.timestamp), self.steps.len());
+        points.insert((self.head.end(), self.head.timestamp), self.steps.len());
         points
     }
 
     /// Returns the layers for the state at a timestamp, beginning with the newest base that allows it.
     #[must_use]
-    pub fn chain(&self, timestamp: u64) -> Option<Chain<'a>> {
-        self.chain_from(
-            *self.bases.iter().rfind(|base| base.layer.manifest.timestamp <= timestamp)?,
-            timestamp,
-        )
+    pub fn chain(&self, timestamp: u64) -> Option<Chain<&'a Layer>> {
+        self.chain_from(*self.bases.iter().rfind(|base| base.layer.timestamp <= timestamp)?, timestamp)
     }
 
     /// Returns the layers that lead from a base to the state at a timestamp.
     #[must_use]
-    pub fn chain_from(&self, from: Base<'a>, timestamp: u64) -> Option<Chain<'a>> {
-        let base = &from.layer.manifest;
+    pub fn chain_from(&self, from: Base<'a>, timestamp: u64) -> Option<Chain<&'a Layer>> {
+        let base = from.layer;
         let clipped = self.steps[from.steps_before..].iter().map(|step| Step {
             after: step.after.max(base.timestamp),
             until: step.until.min(timestamp),
@@ -232,48 +193,7 @@ impl<'a> Branch<'a> {
     }
 
     /// Returns the layers of changes, oldest first.
-    pub fn changes(&self) -> impl Iterator<Item = &'a Manifest> {
+    pub fn changes(&self) -> impl Iterator<Item = &'a Layer> {
         self.steps.iter().map(|step| step.layer)
-    }
-}
-
-impl<'a> Step<'a> {
-    pub(crate) fn pieces(self, keys: &KeySpan) -> impl Iterator<Item = Piece<'a>> {
-        let Self { layer, after, until } = self;
-        let spans = layer.spans.iter().filter(|span| span.overlaps(keys));
-        let files = spans.flat_map(|span| span.files.iter().map(move |file| (span, file)));
-        files.map(move |(span, file)| Piece { layer, span, file, keys: keys.clone(), after, until })
-    }
-}
-
-impl<'a> Chain<'a> {
-    /// Returns the chain of a base alone.
-    #[must_use]
-    pub fn of(base: &'a Manifest) -> Self {
-        Self { base, timestamp: base.timestamp, steps: Vec::new() }
-    }
-
-    /// Returns the id of a layer that leads back to this state, also after the layers were folded.
-    #[must_use]
-    pub fn end(&self) -> &'a str {
-        end_of(self.last())
-    }
-
-    /// Returns the newest layer, which has the layout and the policy of that time.
-    #[must_use]
-    pub fn last(&self) -> &'a Manifest {
-        self.steps.last().map_or(self.base, |step| step.layer)
-    }
-
-    /// Returns the pieces that have some of these keys. Later ones have later versions of a key.
-    #[must_use]
-    pub fn pieces(&self, keys: &KeySpan) -> Vec<Piece<'a>> {
-        self.all_steps().flat_map(|step| step.pieces(keys)).collect()
-    }
-
-    /// Returns the base as a step, and then the changes.
-    pub(crate) fn all_steps(&self) -> impl Iterator<Item = Step<'a>> {
-        let base = Step { layer: self.base, after: 0, until: self.base.timestamp };
-        [base].into_iter().chain(self.steps.iter().copied())
     }
 }

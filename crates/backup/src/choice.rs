@@ -3,10 +3,9 @@
 use std::fmt;
 
 use founding::time;
-use proto::backup::v1::Manifest;
 
-use crate::catalog::end_of;
-use crate::{Branch, Catalog, Chain, Error, Unreadable};
+use crate::storage::Storage;
+use crate::{Branch, Catalog, Chain, Error, Layer, Unreadable};
 
 /// How many branches an error lists.
 const LISTED: usize = 20;
@@ -58,7 +57,7 @@ impl<'a> Branch<'a> {
     /// Returns the first and the last time that can be restored, if there is any.
     #[must_use]
     pub fn interval(&self) -> Option<(Time, Time)> {
-        let first = &self.bases.first()?.layer.manifest;
+        let first = self.bases.first()?.layer;
         Some((Time(first.wall_millis), Time(self.head.wall_millis.max(first.wall_millis))))
     }
 
@@ -66,7 +65,7 @@ impl<'a> Branch<'a> {
     /// can only lead to an earlier state.
     fn timestamp_at(&self, Time(millis): Time) -> Option<u64> {
         let first = self.bases.first()?;
-        let (mut before, base) = (first.layer.manifest.timestamp, &first.layer.manifest);
+        let (mut before, base) = (first.layer.timestamp, first.layer);
         let ends = self.steps[first.steps_before..].iter().flat_map(|step| {
             let parts = step.layer.parts.iter().map(|part| (part.timestamp, part.wall_millis));
             let ends = parts.chain([(step.layer.timestamp, step.layer.wall_millis)]);
@@ -84,10 +83,10 @@ impl<'a> Branch<'a> {
 
     /// Returns the timestamp at which a layer of this branch ends.
     fn end_of(&self, id: &str) -> Option<u64> {
-        let bases = self.bases.iter().map(|base| (&base.layer.manifest, u64::MAX));
+        let bases = self.bases.iter().map(|base| (base.layer, u64::MAX));
         bases.chain(self.steps.iter().map(|step| (step.layer, step.until))).find_map(|(layer, until)| {
             let part = layer.parts.iter().find(|part| part.layer == id).map(|part| part.timestamp);
-            part.or((layer.layer == id).then_some(layer.timestamp)).filter(|end| *end <= until)
+            part.or((layer.id == id).then_some(layer.timestamp)).filter(|end| *end <= until)
         })
     }
 
@@ -96,10 +95,10 @@ impl<'a> Branch<'a> {
         let (Some(first), own, other_head) = (self.bases.first(), self.head, other.head) else {
             return false;
         };
-        let age = |of: &Manifest| (of.timestamp, of.wall_millis);
+        let age = |of: &Layer| (of.timestamp, of.wall_millis);
         if own.cluster_id == other_head.cluster_id {
             // A base without changes is just one moment.
-            return age(if other.steps.is_empty() { own } else { &first.layer.manifest }) > age(other_head);
+            return age(if other.steps.is_empty() { own } else { first.layer }) > age(other_head);
         }
         own.origin.as_ref().is_some_and(|origin| {
             origin.superseded.contains(&other_head.cluster_id)
@@ -110,8 +109,8 @@ impl<'a> Branch<'a> {
 
 impl fmt::Display for Branch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Manifest { cluster_id, cluster_name, .. } = self.head;
-        write!(f, "--layer {}: cluster {cluster_id}", end_of(self.head))?;
+        let Layer { cluster_id, cluster_name, .. } = self.head;
+        write!(f, "--layer {}: cluster {cluster_id}", self.head.end())?;
         if !cluster_name.is_empty() {
             write!(f, " ({})", cluster_name.escape_debug())?;
         }
@@ -134,7 +133,7 @@ impl Catalog {
     /// Returns the branches of the cluster with this name or id, or of all clusters.
     #[must_use]
     pub fn branches_of(&self, cluster: Option<&str>) -> Vec<Branch<'_>> {
-        let is_meant = |of: &Manifest| {
+        let is_meant = |of: &Layer| {
             cluster.is_none_or(|cluster| {
                 of.cluster_id.eq_ignore_ascii_case(cluster) || of.cluster_name == cluster
             })
@@ -170,11 +169,24 @@ impl Catalog {
         }
     }
 
-    /// Returns the chosen branch, and the layers for the chosen state.
+    /// Returns the layers for the chosen state, with their manifests.
+    ///
+    /// # Errors
+    /// No state fits, or several do. Or the storage has failed.
+    pub async fn choose(&mut self, storage: &Storage, choice: &Choice) -> Result<Chain, Error> {
+        self.recall_choice(storage, choice).await?;
+        self.find(choice)?.1.load(storage).await
+    }
+
+    /// Returns the branch with the latest state of a cluster, and the layers for that state.
     ///
     /// # Errors
     /// No state fits, or several do.
-    pub fn choose(&self, choice: &Choice) -> Result<(Branch<'_>, Chain<'_>), Error> {
+    pub fn latest(&self, cluster: Option<&str>) -> Result<(Branch<'_>, Chain<&Layer>), Error> {
+        self.find(&Choice { at: At::Latest, cluster: cluster.map(str::to_owned), layer: None })
+    }
+
+    fn find(&self, choice: &Choice) -> Result<(Branch<'_>, Chain<&Layer>), Error> {
         let branches = self.branches_of(choice.cluster.as_deref());
         if branches.is_empty() {
             return Err(self.lacks(choice.cluster.as_deref()));
@@ -198,7 +210,8 @@ impl Catalog {
             );
         }
         // Before a fork, all branches have the same layers.
-        let id = |chain: &Option<Chain<'_>>| chain.as_ref().map(|of| (of.last().layer.clone(), of.timestamp));
+        let id =
+            |chain: &Option<Chain<&Layer>>| chain.as_ref().map(|of| (of.last().id.clone(), of.timestamp));
         let all: Vec<_> = branches.iter().collect();
         match &found[..] {
             [] => Err(refused("no backup has that state. These can be restored:", &all)),

@@ -3,7 +3,7 @@
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{EtcdLayer, Manifest, Span};
 
-use crate::catalog::Step;
+use crate::chain::Step;
 use crate::{Chain, Piece};
 
 /// Returns whether an import had replaced the keyspace before a layer could read it.
@@ -11,7 +11,12 @@ pub(crate) fn has_lost_etcd(layer: &Manifest) -> bool {
     layer.etcd.as_ref().is_some_and(|etcd| etcd.keys.is_none())
 }
 
-impl<'a> Step<'a> {
+/// Returns whether a layer has all keys at its end, in place of changes.
+pub(crate) fn has_etcd_copy(layer: &Manifest) -> bool {
+    layer.etcd.as_ref().is_some_and(|etcd| etcd.complete)
+}
+
+impl<'a> Step<&'a Manifest> {
     fn etcd_pieces(self, of: fn(&'a EtcdLayer) -> &'a Option<Span>) -> impl Iterator<Item = Piece<'a>> {
         let Self { layer, after, until } = self;
         let files =
@@ -26,19 +31,14 @@ impl<'a> Step<'a> {
     pub(crate) fn etcd_leases(self) -> impl Iterator<Item = Piece<'a>> {
         self.etcd_pieces(|etcd| &etcd.leases)
     }
-
-    /// Returns whether the layer has all keys at its end, in place of changes.
-    pub(crate) fn has_etcd_copy(&self) -> bool {
-        self.layer.etcd.as_ref().is_some_and(|etcd| etcd.complete)
-    }
 }
 
-impl<'a> Chain<'a> {
+impl Chain {
     /// Returns the steps that the keyspace is taken from. A copy is of no use before the end of its layer.
-    fn etcd_steps(&self) -> Vec<Step<'a>> {
+    fn etcd_steps(&self) -> Vec<Step<&Manifest>> {
         let mut steps: Vec<_> = self.all_steps().collect();
-        steps.pop_if(|last| last.has_etcd_copy() && last.until < last.layer.timestamp);
-        let copy = steps.iter().rposition(Step::has_etcd_copy).unwrap_or(0);
+        steps.pop_if(|last| has_etcd_copy(last.layer) && last.until < last.layer.timestamp);
+        let copy = steps.iter().rposition(|step| has_etcd_copy(step.layer)).unwrap_or(0);
         steps.into_iter().skip(copy).take_while(|step| !has_lost_etcd(step.layer)).collect()
     }
 
@@ -57,13 +57,13 @@ impl<'a> Chain<'a> {
 
     /// Returns the pieces with the keys of the etcd keyspace.
     #[must_use]
-    pub fn etcd_keys(&self) -> Vec<Piece<'a>> {
+    pub fn etcd_keys(&self) -> Vec<Piece<'_>> {
         self.etcd_steps().into_iter().flat_map(Step::etcd_keys).collect()
     }
 
     /// Returns the pieces with the leases that were seen before and after the timestamp.
     #[must_use]
-    pub fn etcd_leases(&self) -> Vec<Piece<'a>> {
+    pub fn etcd_leases(&self) -> Vec<Piece<'_>> {
         let mut steps = self.etcd_steps();
         let last = steps.pop().map(|last| Step { until: last.layer.timestamp, ..last });
         steps.pop().into_iter().chain(last).flat_map(Step::etcd_leases).collect()
@@ -71,7 +71,7 @@ impl<'a> Chain<'a> {
 
     /// Returns both.
     #[must_use]
-    pub fn etcd_pieces(&self) -> Vec<Piece<'a>> {
+    pub fn etcd_pieces(&self) -> Vec<Piece<'_>> {
         [self.etcd_leases(), self.etcd_keys()].concat()
     }
 }

@@ -95,7 +95,7 @@ impl<'a, T: Target> Import<'a, T> {
     ///
     /// # Errors
     /// An interrupted import was writing another state.
-    pub fn pieces<'c>(&self, chain: &Chain<'c>) -> Result<Vec<Piece<'c>>, Error> {
+    pub fn pieces<'c>(&self, chain: &'c Chain) -> Result<Vec<Piece<'c>>, Error> {
         let mut pieces = chain.pieces(&self.keys);
         let Some(resumed) = &self.resumed else { return Ok(pieces) };
         let done = pieces.iter().position(|piece| piece.file.name == resumed.file).map(|last| last + 1);
@@ -120,7 +120,7 @@ impl<'a, T: Target> Import<'a, T> {
     pub async fn run(
         mut self,
         storage: &Storage,
-        chain: &Chain<'_>,
+        chain: &Chain,
         advance: impl Fn(u64),
     ) -> Result<u64, Error> {
         let (pieces, mut changes) = (self.pieces(chain)?, 0);

@@ -6,24 +6,32 @@
 //!   import     writes the keys of a prefix into a cluster that runs
 //!   retention  decides which layers can go
 //!   choice     finds the layers that give the state at some time
+//!   chain      reads their manifests, and finds their files
 //!   etcd       finds their files with the etcd keyspace
 //!   catalog    how the layers of a place fit together
+//!   layer      what a catalog keeps of each
+//!   parts      recalls the parts of folded layers that matter
 //!   storage    the objects in a bucket or a folder, and their format
 //! ```
 
 pub mod canary;
 mod catalog;
+mod chain;
 mod choice;
 mod error;
 mod etcd;
 pub mod import;
+mod layer;
+mod parts;
 pub mod retention;
 pub mod storage;
 pub mod worker;
 
-pub use catalog::{Base, Branch, Catalog, Chain, Layer, Piece, Unreadable};
+pub use catalog::{Base, Branch, Catalog, Unreadable};
+pub use chain::{Chain, Piece};
 pub use choice::{At, Choice, Time};
 pub use error::Error;
+pub use layer::Layer;
 
 /// Returns a random id of 32 hexadecimal digits, not all zero.
 #[must_use]

@@ -17,7 +17,7 @@ const FOLDED: u64 = 3 * HOUR;
 fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Vec<Folder> {
     let cutoff = keep_for
         .map_or(0, |keep_for| now.saturating_sub(keep_for.as_millis().try_into().unwrap_or(u64::MAX)));
-    let is_before = |base: &Layer| base.manifest.wall_millis <= cutoff;
+    let is_before = |base: &Layer| base.wall_millis <= cutoff;
     let (branches, mut kept) = (catalog.branches(), BTreeSet::new());
     // However long backups have been failing, the last good one stays.
     let newest = branches.iter().rposition(|branch| !branch.bases.is_empty());
@@ -27,21 +27,20 @@ fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Ve
         let before = branch.bases.iter().rposition(|base| is_before(base.layer));
         let first = before.map_or(0, |before| before + usize::from(planted(Canary::NeededBasePruned)));
         let steps_before = before.and(branch.bases.get(first)).map_or(0, |base| base.steps_before);
-        kept.extend(branch.bases[first..].iter().map(|Base { layer, .. }| &layer.manifest.layer));
-        kept.extend(branch.changes().skip(steps_before).map(|layer| &layer.layer));
+        kept.extend(branch.bases[first..].iter().map(|Base { layer, .. }| &layer.id));
+        kept.extend(branch.changes().skip(steps_before).map(|layer| &layer.id));
     }
     let last_before = catalog.bases().rfind(|base| is_before(base) && !planted(Canary::NeededBasePruned));
     let verified = catalog.bases().rfind(|base| base.verification.is_some());
-    kept.extend(last_before.into_iter().chain(verified).map(|base| &base.manifest.layer));
+    kept.extend(last_before.into_iter().chain(verified).map(|base| &base.id));
     let parts = catalog.folded().into_iter();
-    let parts = parts.filter(|(_, whole)| whole.wall_millis + FOLDED > now && kept.contains(&whole.layer));
-    kept.extend(parts.map(|(part, _)| &part.layer).collect::<Vec<_>>());
+    let parts = parts.filter(|(_, whole)| whole.wall_millis + FOLDED > now && kept.contains(&whole.id));
+    kept.extend(parts.map(|(part, _)| &part.id).collect::<Vec<_>>());
 
-    let layers =
-        catalog.layers.iter().map(|layer| &layer.manifest).filter(|layer| !kept.contains(&layer.layer));
+    let layers = catalog.layers.iter().filter(|layer| !kept.contains(&layer.id));
     let unfinished =
         catalog.unfinished.iter().filter(|(_, modified)| modified.saturating_add(UNFINISHED) < now);
-    layers.map(Folder::of).chain(unfinished.map(|(folder, _)| folder.clone())).collect()
+    layers.map(Layer::folder).chain(unfinished.map(|(folder, _)| folder.clone())).collect()
 }
 
 /// Deletes what is not needed to restore any state of the last `keep_for`. Returns the layers that were deleted.
@@ -54,6 +53,10 @@ pub async fn prune(
     now: Time,
     keep_for: Option<Duration>,
 ) -> Result<Vec<Folder>, Error> {
+    if keep_for.is_some() {
+        // A manifest can rot unseen, and older layers must not go for its sake.
+        storage.forget_layers();
+    }
     let catalog = storage.catalog(Some(cluster_id)).await?;
     if let Some(Unreadable { why, .. }) = catalog.unreadable.first() {
         return Err(Error::Unreadable(format!(

@@ -1,6 +1,7 @@
 //! A bucket in memory whose calls can fail.
 
 use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use backup::storage::{KeyRing, Storage};
@@ -43,12 +44,18 @@ impl Faults {
 pub struct Bucket {
     pub objects: InMemory,
     faults: Faults,
+    gets: AtomicUsize,
 }
 
 impl Bucket {
     pub fn open(faults: &Faults) -> (Arc<Self>, Storage) {
-        let bucket = Arc::new(Self { objects: InMemory::new(), faults: faults.clone() });
+        let bucket = Arc::new(Self { objects: InMemory::new(), faults: faults.clone(), gets: 0.into() });
         (bucket.clone(), Storage::on(bucket, "place".to_owned(), KeyRing::default()))
+    }
+
+    /// Returns how many objects were read so far.
+    pub fn gets(&self) -> usize {
+        self.gets.load(Ordering::Relaxed)
     }
 
     /// Returns the objects whose paths contain this text.
@@ -75,6 +82,7 @@ impl ObjectStore for Bucket {
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
+        self.gets.fetch_add(1, Ordering::Relaxed);
         self.objects.get_opts(location, options).await
     }
 

@@ -77,14 +77,14 @@ pub async fn check(seed: u64) -> Checked {
 
 /// Checks that the promised moments are there, and that any state which is offered is right.
 async fn compare(cluster: &Model, storage: &Storage, promised: &[(Time, u64)], rng: &mut StdRng) -> Checked {
-    let catalog = storage.catalog(None).await.unwrap();
-    let choose = |at| catalog.choose(&Choice { at, cluster: None, layer: None }).map(|(_, chain)| chain);
+    let mut catalog = storage.catalog(None).await.unwrap();
+    let mut choose = async |at| catalog.choose(storage, &Choice { at, cluster: None, layer: None }).await;
     let mut chains = Vec::new();
     for (time, timestamp) in promised {
-        choose(At::Timestamp(*timestamp)).map_err(|error| format!("{time} is lost: {error}"))?;
+        choose(At::Timestamp(*timestamp)).await.map_err(|error| format!("{time} is lost: {error}"))?;
     }
     if let Some((_, newest)) = promised.last() {
-        let latest = choose(At::Latest).map_err(|error| error.to_string())?;
+        let latest = choose(At::Latest).await.map_err(|error| error.to_string())?;
         if latest.timestamp < *newest {
             return Err("the latest state is older than the last backup".to_owned());
         }
@@ -92,10 +92,12 @@ async fn compare(cluster: &Model, storage: &Storage, promised: &[(Time, u64)], r
     }
     for branch in catalog.branches() {
         let Some(base) = branch.bases.get(rng.random_range(0..branch.bases.len().max(1))) else { continue };
-        let timestamp = rng.random_range(base.layer.manifest.timestamp..=branch.head.timestamp);
-        chains.extend(
-            [timestamp, branch.head.timestamp].into_iter().filter_map(|at| branch.chain_from(*base, at)),
-        );
+        let timestamp = rng.random_range(base.layer.timestamp..=branch.head.timestamp);
+        for chain in
+            [timestamp, branch.head.timestamp].into_iter().filter_map(|at| branch.chain_from(*base, at))
+        {
+            chains.push(chain.load(storage).await.map_err(|error| error.to_string())?);
+        }
     }
     for chain in chains {
         if restore(storage, &chain).await.map_err(|error| error.to_string())?

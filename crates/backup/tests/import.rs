@@ -71,7 +71,7 @@ pub async fn check(seed: u64) -> Checked {
     }
     let catalog = storage.catalog(None).await.unwrap();
     let branch = catalog.branches().pop().unwrap();
-    let chain = branch.chain(branch.head.timestamp).unwrap();
+    let chain = branch.chain(branch.head.timestamp).unwrap().load(&storage).await.unwrap();
     let target = Delaying { state: RefCell::default(), delayed: RefCell::default(), faults: faults.clone() };
     let open = || Import::open(&target, KeySpan { start: "a/".into(), end: "a0".into() }, "copy/".into());
     faults.set_chance(0.1);
@@ -99,6 +99,7 @@ async fn an_import_is_not_resumed_from_a_later_base() {
     let branch = catalog.branches().pop().unwrap();
     let [earlier, later] =
         [0, 1].map(|at| branch.chain_from(branch.bases[at], branch.head.timestamp).unwrap());
+    let (earlier, later) = (earlier.load(&storage).await.unwrap(), later.load(&storage).await.unwrap());
     let target = Delaying { state: RefCell::default(), delayed: RefCell::default(), faults: faults.clone() };
     let open = || Import::open(&target, KeySpan::default(), "copy/".into());
     open().await.unwrap().run(&storage, &earlier, |_| faults.set_chance(1.0)).await.unwrap_err();

@@ -82,7 +82,7 @@ impl Keyspace {
     }
 
     /// Checks the rows that a restore would load.
-    pub async fn compare(&self, storage: &Storage, chain: &Chain<'_>) -> Checked {
+    pub async fn compare(&self, storage: &Storage, chain: &Chain) -> Checked {
         let mut rows = Vec::new();
         for piece in chain.etcd_pieces() {
             for block in storage.read(&piece).await.map_err(|error| error.to_string())? {

@@ -5,6 +5,7 @@
 
 mod bucket;
 mod cluster;
+mod folds;
 mod histories;
 mod import;
 mod keyspace;
@@ -24,7 +25,7 @@ type Keys = BTreeMap<Bytes, (u64, Bytes)>;
 type Checked = Result<(), String>;
 
 /// Returns the keys that a node would have after a restore.
-async fn restore(storage: &Storage, chain: &Chain<'_>) -> Result<Keys, Error> {
+async fn restore(storage: &Storage, chain: &Chain) -> Result<Keys, Error> {
     let mut rows = Vec::new();
     for piece in chain.pieces(&KeySpan::default()) {
         for block in storage.read(&piece).await?.without_leases() {
@@ -41,6 +42,7 @@ async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
         let checked = async {
             places::check_fork(seed).await?;
             places::check_swapped_files(seed).await?;
+            folds::check_damage(seed).await?;
             import::check(seed).await?;
             histories::check(seed).await
         };

@@ -1,6 +1,7 @@
 //! Places that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
 
 use std::fs::{self, File};
+use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -18,20 +19,20 @@ use crate::{Checked, Keys, restore};
 
 const DAY: u64 = 86_400_000;
 
-fn open(seed: u64) -> (Model, Arc<Bucket>, Storage) {
+pub fn open(seed: u64) -> (Model, Arc<Bucket>, Storage) {
     let faults = Faults::new(seed);
     let (bucket, storage) = Bucket::open(&faults);
     (Model::new(seed, &faults), bucket, storage)
 }
 
-async fn take(cluster: &Model, storage: &Storage, wanted: Wanted) -> Result<Manifest, String> {
+pub async fn take(cluster: &Model, storage: &Storage, wanted: Wanted) -> Result<Manifest, String> {
     let mut report = cluster.worker(storage).run(wanted).await.map_err(|error| error.to_string())?;
     Ok(report.layers.pop().unwrap())
 }
 
 async fn restored(storage: &Storage, at: At, layer: Option<&Manifest>) -> Result<Keys, Error> {
-    let (catalog, layer) = (storage.catalog(None).await?, layer.map(|layer| layer.layer.clone()));
-    restore(storage, &catalog.choose(&Choice { at, cluster: None, layer })?.1).await
+    let (mut catalog, layer) = (storage.catalog(None).await?, layer.map(|layer| layer.layer.clone()));
+    restore(storage, &catalog.choose(storage, &Choice { at, cluster: None, layer }).await?).await
 }
 
 /// A clone goes on in the same place. The two histories must stay apart.
@@ -129,7 +130,7 @@ async fn the_newest_base_and_the_newest_verified_one_outlast_any_retention() {
     let later = Time(cluster.wall_time().0 + 365 * DAY);
     prune(&storage, CLUSTER_ID, later, Some(Duration::from_millis(DAY))).await.unwrap();
     let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().layers;
-    assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.manifest)), [&bases[1], &bases[3]]);
+    assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.id)), [&bases[1].layer, &bases[3].layer]);
     assert_eq!((bucket.paths(&foreign).await.len(), bucket.paths("notes.txt").await.len()), (1, 1));
 }
 
@@ -173,6 +174,24 @@ async fn nothing_is_pruned_while_a_manifest_cannot_be_read() {
 }
 
 #[tokio::test]
+async fn no_state_is_pruned_for_a_base_whose_manifest_has_rotted_since_it_was_read() {
+    let (cluster, place) = (open(6).0, tempfile::tempdir().unwrap());
+    let storage =
+        Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
+    take(&cluster, &storage, Wanted::Base).await.unwrap();
+    let newest = take(&cluster, &storage, Wanted::Base).await.unwrap();
+    storage.catalog(Some(CLUSTER_ID)).await.unwrap();
+    let path = place.path().join(CLUSTER_ID).join(&newest.layer).join("manifest");
+    let mut manifest = File::options().write(true).open(path).unwrap();
+    let modified = manifest.metadata().unwrap().modified().unwrap();
+    manifest.write_all(b"rot").unwrap();
+    manifest.set_modified(modified).unwrap();
+    let later = Time(cluster.wall_time().0 + 365 * DAY);
+    let pruned = prune(&storage, CLUSTER_ID, later, Some(Duration::from_secs(1))).await;
+    assert!(matches!(pruned, Err(Error::Unreadable(_))), "{pruned:?}");
+}
+
+#[tokio::test]
 async fn the_log_notices_that_its_bookmark_or_its_base_is_gone() {
     let (cluster, bucket, storage) = open(5);
     let (worker, base) = (cluster.worker(&storage), take(&cluster, &storage, Wanted::Changes).await.unwrap());
@@ -205,9 +224,7 @@ async fn a_layer_with_the_etcd_keyspace_is_announced_only_to_programs_that_copy_
             announced += 1;
             take(&cluster, &storage, Wanted::Changes).await.unwrap();
             let catalog = storage.catalog(None).await.unwrap();
-            assert!(
-                catalog.layers.iter().any(|of| of.manifest.layer == next.layer && of.manifest.etcd.is_some())
-            );
+            assert!(catalog.layers.iter().any(|of| of.id == next.layer && of.etcd_revision.is_some()));
         }
     }
     assert!(announced > 0, "no run was interrupted");
@@ -229,14 +246,16 @@ async fn an_import_between_two_workers_leaves_one_history() {
             take(&cluster, &storage, Wanted::Changes).await
         };
         let (first, second) = tokio::join!(take(&cluster, &storage, Wanted::Changes), late);
-        let (catalog, layers) = (storage.catalog(None).await.unwrap(), [first.unwrap(), second.unwrap()]);
+        let (mut catalog, layers) = (storage.catalog(None).await.unwrap(), [first.unwrap(), second.unwrap()]);
         assert_eq!(catalog.branches().len(), 1, "after {delay} steps");
-        let choose = |at| catalog.choose(&Choice { at, cluster: None, layer: None }).unwrap().1;
-        assert_eq!(choose(At::Latest).etcd_timestamp(), choose(At::Latest).timestamp);
+        let mut choose =
+            async |at| catalog.choose(&storage, &Choice { at, cluster: None, layer: None }).await.unwrap();
+        let latest = choose(At::Latest).await;
+        assert_eq!(latest.etcd_timestamp(), latest.timestamp);
         for layer in layers {
             assert!(layer.etcd.unwrap().keys.is_some(), "a run has ended without the keyspace");
             // If both store the manifest at once, either may win. So this may give an earlier state, and say so.
-            let chain = choose(At::Timestamp(layer.timestamp));
+            let chain = choose(At::Timestamp(layer.timestamp)).await;
             cluster.etcd().compare(&storage, &chain).await.unwrap();
         }
     }

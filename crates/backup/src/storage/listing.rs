@@ -1,24 +1,33 @@
 //! Finds the layers in a place, and what an unfinished one has already.
 
 use std::collections::BTreeMap;
+use std::sync::{MutexGuard, PoisonError};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use proto::backup::v1::Span;
 
-use super::{Folder, MANIFEST, SPAN, Storage, VERIFIED};
-use crate::{Catalog, Error, Layer, Unreadable};
+use super::{AT_ONCE, Folder, MANIFEST, SPAN, Storage, VERIFIED};
+use crate::canary::{Canary, planted};
+use crate::{Catalog, Error, Layer};
 
-/// How many small objects are read at once.
-const AT_ONCE: usize = 16;
+/// The layers of the last catalog. They are not read again while a listing shows the same of them.
+pub(super) type Known = BTreeMap<Folder, (Listed, Layer)>;
 
 /// What a listing shows of a layer.
-#[derive(Default)]
-struct Listed {
-    has_manifest: bool,
-    is_verified: bool,
+#[derive(PartialEq, Debug, Default)]
+pub(super) struct Listed {
+    manifest: Option<Version>,
+    verification: Option<Version>,
     /// When its last object was written, in milliseconds since 1970.
     modified: u64,
+}
+
+/// Changes when an object is replaced.
+#[derive(PartialEq, Debug)]
+struct Version {
+    size: u64,
+    e_tag: Option<String>,
 }
 
 /// Returns whether a name can be the id of a cluster or a layer.
@@ -39,7 +48,7 @@ fn if_usable<T>(read: Result<T, Error>) -> Result<Option<T>, Error> {
 }
 
 impl Storage {
-    /// Reads the manifests of one cluster, or of all.
+    /// Returns the layers of one cluster, or of all.
     ///
     /// # Errors
     /// The storage does not answer. Manifests that cannot be used are listed in the catalog.
@@ -51,38 +60,59 @@ impl Storage {
         {
             let Some((folder, name)) = locate(&object.location) else { continue };
             let of = listed.entry(folder).or_default();
-            of.has_manifest |= name == MANIFEST;
-            of.is_verified |= name == VERIFIED;
+            let version = Some(Version { size: object.size, e_tag: object.e_tag });
+            match name {
+                MANIFEST => of.manifest = version,
+                VERIFIED => of.verification = version,
+                _ => {}
+            }
             of.modified = of.modified.max(object.last_modified.timestamp_millis().try_into().unwrap_or(0));
         }
         let read = |(folder, listed): (Folder, Listed)| async move {
             let layer = self.layer(&folder, &listed).await;
-            (folder, listed.modified, layer)
+            (folder, listed, layer)
         };
-        let (mut catalog, mut layers) =
-            (Catalog::default(), stream::iter(listed).map(read).buffered(AT_ONCE));
-        while let Some((folder, modified, layer)) = layers.next().await {
+        let (mut catalog, mut known) = (Catalog::default(), Known::new());
+        let mut layers = stream::iter(listed).map(read).buffered(AT_ONCE);
+        while let Some((folder, listed, layer)) = layers.next().await {
             match layer {
-                Ok(Some(layer)) => catalog.layers.push(layer),
-                Ok(None) => catalog.unfinished.push((folder, modified)),
-                Err(ref error @ Error::Object { flaw, .. }) => {
-                    catalog.unreadable.push(Unreadable { folder, flaw, why: error.to_string() })
+                Ok(Some(layer)) => {
+                    catalog.layers.push(layer.clone());
+                    known.insert(folder, (listed, layer));
                 }
-                Err(error) => return Err(error),
+                Ok(None) => catalog.unfinished.push((folder, listed.modified)),
+                Err(error) => catalog.add_unreadable(folder, error)?,
             }
         }
-        catalog.layers.sort_by_key(|layer| (layer.manifest.timestamp, layer.manifest.wall_millis));
+        *self.known() = known;
+        catalog.layers.sort_by_key(|layer| (layer.timestamp, layer.wall_millis));
+        catalog.recall_joints(self).await?;
         Ok(catalog)
     }
 
+    /// Makes the next catalog read all manifests.
+    pub(crate) fn forget_layers(&self) {
+        self.known().clear();
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     async fn layer(&self, folder: &Folder, listed: &Listed) -> Result<Option<Layer>, Error> {
-        let manifest = if listed.has_manifest { self.manifest(folder).await? } else { None };
-        let Some(manifest) = manifest else { return Ok(None) };
-        let verification = match listed.is_verified {
-            true => if_usable(self.get_message(&folder.object(VERIFIED)).await)?,
-            false => None,
+        let known = self.known().remove(folder);
+        if let Some((_, layer)) =
+            known.filter(|(then, _)| then == listed || planted(Canary::ManifestRemembered))
+        {
+            return Ok(Some(layer));
+        }
+        let manifest = if listed.manifest.is_some() { self.manifest(folder).await? } else { None };
+        let Some(layer) = manifest.map(|manifest| Layer::of(&manifest)) else { return Ok(None) };
+        let verification = match listed.verification {
+            Some(_) => if_usable(self.get_message(&folder.object(VERIFIED)).await)?,
+            None => None,
         };
-        Ok(Some(Layer { manifest, verification }))
+        Ok(Some(Layer { verification, ..layer }))
     }
 
     /// Returns the complete spans of an unfinished layer, in order. Of those that overlap, only one is kept.

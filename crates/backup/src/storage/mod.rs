@@ -22,7 +22,7 @@ pub(crate) use rows::memory;
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -31,13 +31,16 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use prost::Message;
 use proto::backup::v1::{Manifest, Span, Verification};
 
-use crate::{Error, random_id};
+use crate::{Error, Layer, random_id};
+use listing::Known;
 use object::{FORMAT, Reader, WITH_ETCD, Writer};
 use place::Place;
 
 const MANIFEST: &str = "manifest";
 const VERIFIED: &str = "verified";
 const SPAN: &str = "span";
+/// How many small objects are read at once.
+pub(crate) const AT_ONCE: usize = 16;
 /// No object is larger. Only manifests come near this.
 const MAX_OBJECT_BYTES: u64 = 1 << 30;
 
@@ -74,6 +77,7 @@ pub struct Storage {
     /// Where the objects are, if the place is a folder.
     directory: Option<PathBuf>,
     keys: KeyRing,
+    known: Arc<Mutex<Known>>,
 }
 
 impl Storage {
@@ -83,13 +87,13 @@ impl Storage {
     /// It is misspelt, or credentials are missing.
     pub fn open(place: &str, access: &Access, keys: KeyRing) -> Result<Self, Error> {
         let Place { store, name, directory } = place::open(place, access)?;
-        Ok(Self { store, name, directory, keys })
+        Ok(Self { store, name, directory, keys, known: Arc::default() })
     }
 
     /// Returns the place in a store that is open.
     #[must_use]
     pub fn on(store: Arc<dyn ObjectStore>, name: String, keys: KeyRing) -> Self {
-        Self { store, name, directory: None, keys }
+        Self { store, name, directory: None, keys, known: Arc::default() }
     }
 
     /// Returns the name of the place, which does not depend on how it was spelt.
@@ -143,7 +147,7 @@ impl Storage {
     }
 
     async fn get_message<T: Message + Default>(&self, path: &Path) -> Result<T, Error> {
-        self.get(path).await?.block(0).map_err(|flaw| self.flawed(path, flaw))
+        self.get(path).await?.message().map_err(|flaw| self.flawed(path, flaw))
     }
 
     async fn list(&self, folder: &Path) -> Result<Vec<ObjectMeta>, Error> {
@@ -164,6 +168,18 @@ impl Storage {
             return Err(self.flawed(&path, Flaw::Damaged));
         }
         Ok(Some(manifest))
+    }
+
+    /// Returns the manifest of a layer in a catalog.
+    pub(crate) async fn manifest_of(&self, layer: &Layer) -> Result<Manifest, Error> {
+        let folder = layer.folder();
+        let missing = || self.flawed(&folder.object(MANIFEST), Flaw::Missing);
+        let manifest = self.manifest(&folder).await?.ok_or_else(missing)?;
+        // Two workers may store the same layer, one before and one after an import into the etcd keyspace.
+        if Layer::of(&manifest).interrupts_etcd != layer.interrupts_etcd {
+            return Err(Error::Contended("a layer in this place"));
+        }
+        Ok(manifest)
     }
 
     /// Completes a layer, unless another worker has. Returns the manifest that counts.
@@ -220,4 +236,24 @@ fn has_all_keys(spans: &[Span]) -> bool {
     spans.first().is_some_and(|first| first.start.is_empty())
         && spans.is_sorted_by(|one, next| one.start < one.end && one.end == next.start)
         && spans.last().is_some_and(|last| last.end.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use object_store::memory::InMemory;
+    use proto::backup::v1::EtcdLayer;
+
+    use super::*;
+
+    /// A fold would otherwise hide that the layer lacks the etcd keyspace.
+    #[tokio::test]
+    async fn a_manifest_is_refused_if_another_worker_has_replaced_it_after_an_import() {
+        let storage = Storage::on(Arc::new(InMemory::new()), "place".to_owned(), KeyRing::default());
+        let (cluster_id, layer) = (random_id(), random_id());
+        let listed = Manifest { cluster_id, layer, spans: vec![Span::default()], ..Manifest::default() };
+        let stored = Manifest { etcd: Some(EtcdLayer::default()), ..listed.clone() };
+        storage.store_manifest(stored.clone()).await.unwrap();
+        assert_eq!(storage.manifest_of(&Layer::of(&stored)).await.unwrap(), stored);
+        assert!(matches!(storage.manifest_of(&Layer::of(&listed)).await, Err(Error::Contended(_))));
+    }
 }

@@ -173,13 +173,21 @@ impl Reader {
         Ok(part.into())
     }
 
+    /// Decodes a block. The result shares its memory.
     pub(super) fn block<T: Message + Default>(&self, number: usize) -> Result<T, Flaw> {
+        T::decode(Bytes::from(self.plain(number)?)).map_err(|_| Flaw::Damaged)
+    }
+
+    /// Decodes the first block into a copy, so that no small field keeps all of it in memory.
+    pub(super) fn message<T: Message + Default>(&self) -> Result<T, Flaw> {
+        T::decode(self.plain(0)?.as_slice()).map_err(|_| Flaw::Damaged)
+    }
+
+    fn plain(&self, number: usize) -> Result<Vec<u8>, Flaw> {
         let block = self.blocks.get(number).filter(|(block, _)| block.plain_bytes <= MAX_BLOCK_BYTES);
         let (block, stored) = block.ok_or(Flaw::Damaged)?;
         let compressed = self.unseal(number as u64, stored.clone())?;
-        let plain =
-            zstd::bulk::decompress(&compressed, block.plain_bytes as usize).map_err(|_| Flaw::Damaged)?;
-        T::decode(Bytes::from(plain)).map_err(|_| Flaw::Damaged)
+        zstd::bulk::decompress(&compressed, block.plain_bytes as usize).map_err(|_| Flaw::Damaged)
     }
 }
 

@@ -11,7 +11,7 @@ use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::Error;
 use crate::canary::{Canary, planted};
-use crate::catalog::Step;
+use crate::chain::Step;
 use crate::storage::Folder;
 
 fn stamped(mut rows: Vec<Row>, timestamp: u64) -> Vec<Row> {
@@ -115,7 +115,7 @@ impl<C: Cluster> Worker<'_, C> {
     pub(super) async fn fold_etcd(
         &self,
         folder: &Folder,
-        steps: &[Step<'_>],
+        steps: &[Step<&Manifest>],
     ) -> Result<Option<EtcdLayer>, Error> {
         let Some(last) = steps.last().and_then(|last| last.layer.etcd.as_ref()) else { return Ok(None) };
         let keys = self.merge(folder, steps.iter().flat_map(|step| step.etcd_keys())).await?;

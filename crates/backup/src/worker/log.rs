@@ -16,10 +16,9 @@ use super::copy::{AT_ONCE, cuts_for_changes, remaining};
 use super::marks::{Mark, end_of};
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
-use crate::catalog::Step;
-use crate::etcd::has_lost_etcd;
+use crate::chain::{Step, load_steps};
 use crate::storage::{Folder, memory};
-use crate::{Error, Piece, random_id};
+use crate::{Error, Layer, Piece, random_id};
 
 const HOUR: u64 = 3_600_000;
 /// Rounds follow each other faster while they bring more than this, in bytes. A node keeps 32 MiB of recent changes.
@@ -110,7 +109,8 @@ impl<C: Cluster> Worker<'_, C> {
     pub async fn is_restorable(&self) -> Result<bool, Error> {
         let about = self.cluster.about().await?;
         let mark = Mark::of_changes(&about, self.storage.name());
-        Ok(self.storage.catalog(Some(&about.cluster_id)).await?.can_restore(&mark.layer, mark.timestamp))
+        let mut catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
+        catalog.can_restore(self.storage, &about.cluster_id, &mark.layer, mark.timestamp).await
     }
 
     /// Folds the layers of each hour that is over into one, which can stand in for them. Returns the new layers.
@@ -123,17 +123,19 @@ impl<C: Cluster> Worker<'_, C> {
             return Ok(Vec::new());
         };
         // A layer that does not go on from the etcd keyspace before it stays on its own.
-        let hour = |step: &Step<'_>| {
-            let stands_alone =
-                !step.layer.parts.is_empty() || step.has_etcd_copy() || has_lost_etcd(step.layer);
+        let hour = |step: &Step<&Layer>| {
+            let stands_alone = !step.layer.parts.is_empty() || step.layer.interrupts_etcd;
             (!stands_alone).then_some(step.layer.wall_millis / HOUR)
         };
         let mut folded = Vec::new();
         for steps in branch.steps.chunk_by(|one, next| hour(one).is_some() && hour(one) == hour(next)) {
-            let [first, .., last] = steps else { continue };
+            let [_, .., last] = steps else { continue };
             if hour(last) >= Some(branch.head.wall_millis / HOUR) {
                 continue;
             }
+            let steps = load_steps(self.storage, steps).await?;
+            let steps: Vec<_> = steps.iter().map(Step::as_ref).collect();
+            let (first, last) = (steps[0], steps[steps.len() - 1]);
             let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
             let all = KeySpan::default();
             let layer = Manifest {
@@ -141,7 +143,7 @@ impl<C: Cluster> Worker<'_, C> {
                 parent: first.layer.parent.clone(),
                 after: first.layer.after,
                 spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
-                etcd: self.fold_etcd(&folder, steps).await?,
+                etcd: self.fold_etcd(&folder, &steps).await?,
                 parts: steps.iter().map(|step| end_of(step.layer)).collect(),
                 ..last.layer.clone()
             };

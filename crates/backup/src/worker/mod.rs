@@ -107,14 +107,14 @@ impl<'a, C: Cluster> Worker<'a, C> {
     async fn attempt(&self, wanted: Wanted, report: &mut Report) -> Result<(), Error> {
         let about = self.cluster.about().await?;
         // Read after the bookmarks, so that it has the layers which they name.
-        let catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
+        let mut catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
         catalog.check_keys()?;
         let (mut mark, base) =
             (Mark::of_changes(&about, self.storage.name()), Mark::of_base(&about, self.storage.name()));
         if let Some(newest) =
             catalog.layers.last().filter(|_| planted(Canary::ParentFromPlace) && mark.id > 0)
         {
-            mark = mark.after(&newest.manifest);
+            mark = mark.after(&self.storage.manifest_of(newest).await?);
         }
         let is_resumed = base.next.is_some();
         if wanted == Wanted::Standalone {
@@ -124,7 +124,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
             }
             return self.cluster.remove_bookmark(base.id).await;
         }
-        if !catalog.can_restore(&mark.layer, mark.timestamp) {
+        if !catalog.can_restore(self.storage, &about.cluster_id, &mark.layer, mark.timestamp).await? {
             let (base, layer) = self.base(&about, base, None, report).await?;
             report.gap = report.gap.or(gap_before(&catalog, &layer));
             let mark = self.moved(mark, &layer).await?;
@@ -132,7 +132,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
             return if is_resumed { self.changes(&about, mark, report).await.map(drop) } else { Ok(()) };
         }
         let mark = self.changes(&about, mark, report).await?;
-        let is_stored = |next: &Part| catalog.layers.iter().any(|layer| layer.manifest.layer == next.layer);
+        let is_stored = |next: &Part| catalog.layers.iter().any(|layer| layer.id == next.layer);
         if wanted == Wanted::Base {
             let next = base.next.clone().filter(|next| !is_stored(next));
             let (base, _) = self.base(&about, Mark { next, ..base }, Some(&mark), report).await?;

@@ -1,0 +1,124 @@
+//! A log whose hours were folded, and whose single layers are gone. A catalog keeps little of it.
+
+use std::sync::Arc;
+
+use backup::retention::prune;
+use backup::storage::Storage;
+use backup::worker::{Cluster, Wanted};
+use backup::{At, Choice, Error, Time};
+use object_store::ObjectStoreExt;
+use proto::backup::v1::Manifest;
+
+use crate::bucket::Bucket;
+use crate::cluster::{CLUSTER_ID, Model};
+use crate::places::{open, take};
+use crate::{Checked, restore};
+
+const HOUR: u64 = 3_600_000;
+const HOURS: u64 = 4;
+
+struct Log {
+    cluster: Model,
+    /// A copy of the cluster from the middle of the second hour.
+    clone: Model,
+    bucket: Arc<Bucket>,
+    storage: Storage,
+    /// The layers as they were taken. The middle of the first hour has a second base.
+    layers: Vec<Manifest>,
+}
+
+impl Log {
+    async fn take(seed: u64, per_hour: u64) -> Result<Self, String> {
+        let ((cluster, bucket, storage), mut layers, mut clone) = (open(seed), Vec::new(), None);
+        cluster.pass(HOUR - cluster.wall_time().0 % HOUR + 1_000);
+        for number in 0..=HOURS * per_hour {
+            let wanted = if number == per_hour / 2 { Wanted::Base } else { Wanted::Changes };
+            layers.push(take(&cluster, &storage, wanted).await?);
+            if number == per_hour * 3 / 2 {
+                clone = Some(cluster.cloned(seed));
+            }
+            cluster.pass(HOUR / per_hour);
+        }
+        let folded = cluster.worker(&storage).fold(CLUSTER_ID).await.map_err(|error| error.to_string())?;
+        assert_eq!(folded.len() as u64, HOURS);
+        let later = Time(cluster.wall_time().0 + 4 * HOUR);
+        prune(&storage, CLUSTER_ID, later, None).await.map_err(|error| error.to_string())?;
+        Ok(Self { cluster, clone: clone.unwrap(), bucket, storage, layers })
+    }
+}
+
+/// A manifest is damaged after a worker has read it.
+pub async fn check_damage(seed: u64) -> Checked {
+    let (cluster, bucket, storage) = open(seed);
+    let (worker, base) = (cluster.worker(&storage), take(&cluster, &storage, Wanted::Changes).await?);
+    let was_restorable = worker.is_restorable().await.unwrap();
+    let manifest = bucket.paths(&format!("{}/manifest", base.layer)).await.remove(0);
+    bucket.objects.put(&manifest, "KVBACKUP".into()).await.unwrap();
+    match (was_restorable, worker.is_restorable().await.unwrap()) {
+        (true, false) => Ok(()),
+        _ => Err("a damaged manifest is not noticed".to_owned()),
+    }
+}
+
+#[tokio::test]
+async fn a_catalog_does_not_grow_with_the_layers_that_were_folded() {
+    let mut sizes = Vec::new();
+    for per_hour in [6, 60] {
+        let log = Log::take(1, per_hour).await.unwrap();
+        sizes.push(format!("{:?}", log.storage.catalog(None).await.unwrap()).len());
+    }
+    assert!(sizes[1] < sizes[0] * 11 / 10, "{sizes:?}");
+}
+
+#[tokio::test]
+async fn upkeep_only_reads_the_hour_with_a_base_again() {
+    let Log { cluster, bucket, storage, .. } = Log::take(2, 6).await.unwrap();
+    let (worker, before) = (cluster.worker(&storage), bucket.gets());
+    assert!(worker.is_restorable().await.unwrap());
+    assert_eq!(bucket.gets() - before, 1);
+    assert_eq!(worker.fold(CLUSTER_ID).await.unwrap(), []);
+    assert_eq!(prune(&storage, CLUSTER_ID, cluster.wall_time(), None).await.unwrap(), []);
+    assert_eq!(bucket.gets() - before, 3);
+}
+
+#[tokio::test]
+async fn each_folded_layer_can_be_chosen_by_its_id_and_by_its_time() {
+    let Log { cluster, storage, layers, .. } = Log::take(3, 6).await.unwrap();
+    for layer in layers {
+        for (at, id) in [(At::Latest, Some(layer.layer)), (At::Time(Time(layer.wall_millis)), None)] {
+            let (mut catalog, choice) =
+                (storage.catalog(None).await.unwrap(), Choice { at, cluster: None, layer: id });
+            let chain = catalog.choose(&storage, &choice).await.unwrap();
+            assert_eq!(chain.timestamp, layer.timestamp, "{choice:?}");
+            assert_eq!(restore(&storage, &chain).await.unwrap(), cluster.keys_at(layer.timestamp));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_clone_goes_on_from_within_a_folded_hour() {
+    let Log { cluster, clone, storage, .. } = Log::take(4, 6).await.unwrap();
+    clone.pass(cluster.wall_time().0 - clone.wall_time().0);
+    let head = take(&clone, &storage, Wanted::Changes).await.unwrap();
+    assert!(head.after.is_some(), "the clone has begun anew");
+    let mut catalog = storage.catalog(None).await.unwrap();
+    assert_eq!(Vec::from_iter(catalog.branches().iter().map(|branch| branch.bases.len())), [2, 2]);
+    let choice = Choice { at: At::Latest, cluster: None, layer: Some(head.layer) };
+    let chain = catalog.choose(&storage, &choice).await.unwrap();
+    assert_eq!(restore(&storage, &chain).await.unwrap(), clone.keys_at(head.timestamp));
+}
+
+#[tokio::test]
+async fn a_layer_that_goes_after_the_catalog_was_read_fails_the_choice() {
+    let Log { bucket, storage, layers, .. } = Log::take(5, 6).await.unwrap();
+    let [mut first, mut second] =
+        [storage.catalog(None).await.unwrap(), storage.catalog(None).await.unwrap()];
+    let inner = &layers[15];
+    let fold = first.layers.iter().find(|layer| layer.timestamp > inner.timestamp).unwrap().id.clone();
+    bucket.objects.delete(&bucket.paths(&format!("{fold}/manifest")).await[0]).await.unwrap();
+    let choice = |at| Choice { at, cluster: None, layer: None };
+    let latest = first.choose(&storage, &choice(At::Latest)).await.unwrap_err().to_string();
+    assert!(latest.ends_with(&format!("{fold}/manifest is missing")), "{latest}");
+    let within = second.choose(&storage, &choice(At::Time(Time(inner.wall_millis)))).await;
+    assert!(matches!(within, Err(Error::NoChoice(_))), "{within:?}");
+}
