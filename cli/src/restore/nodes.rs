@@ -163,7 +163,7 @@ fn result(cluster_id: &str, chain: &Chain, what: &str) -> (Object, String) {
 }
 
 fn origin(chain: &Chain) -> Origin {
-    let (cluster_id, layer) = (chain.base.cluster_id.clone(), chain.end().to_owned());
+    let (cluster_id, layer) = (chain.base.cluster_id.clone(), chain.end_id().to_owned());
     Origin { cluster_id, layer, timestamp: chain.timestamp, ..Origin::default() }
 }
 

@@ -18,7 +18,7 @@ canaries::canaries! {
     /// The last base before the window is pruned.
     NeededBasePruned,
     /// A catalog lacks the inner parts of a folded layer at which bases and other layers begin.
-    JointsForgotten,
+    InnerPartsOmitted,
     /// A manifest that was read once is not read again after it has changed.
     ManifestRemembered,
     /// The hash of a file is not compared with the manifest.

@@ -56,7 +56,7 @@ impl Catalog {
         let all = || self.layers.iter().filter(|layer| layer.after.is_some());
         let single = all().filter(|layer| layer.parts.is_empty()).map(|layer| (layer.id.as_str(), layer));
         let folded = all().flat_map(|layer| layer.parts.iter().map(move |part| (part.layer.as_str(), layer)));
-        let ends = all().filter(|layer| !layer.parts.is_empty()).map(|layer| (layer.end(), layer));
+        let ends = all().filter(|layer| !layer.parts.is_empty()).map(|layer| (layer.end_id(), layer));
         let mut changes = BTreeMap::new();
         changes.extend(single.chain(folded).chain(ends));
         changes
@@ -65,7 +65,7 @@ impl Catalog {
     /// Returns the layers of changes for which a folded one stands in, each with that one.
     pub(crate) fn folded(&self) -> Vec<(&Layer, &Layer)> {
         let changes = self.changes();
-        let stand_ins = self.layers.iter().filter_map(|layer| Some((layer, *changes.get(layer.end())?)));
+        let stand_ins = self.layers.iter().filter_map(|layer| Some((layer, *changes.get(layer.end_id())?)));
         stand_ins.filter(|(layer, stand_in)| layer.id != stand_in.id).collect()
     }
 
@@ -73,9 +73,9 @@ impl Catalog {
     #[must_use]
     pub fn branches(&self) -> Vec<Branch<'_>> {
         let changes = self.changes();
-        let used = || changes.iter().filter(|(id, layer)| **id == layer.end()).map(|(_, layer)| *layer);
+        let used = || changes.iter().filter(|(id, layer)| **id == layer.end_id()).map(|(_, layer)| *layer);
         let parents: BTreeSet<&str> = used().map(|layer| layer.parent.as_str()).collect();
-        let heads = used().filter(|layer| !parents.contains(layer.end()));
+        let heads = used().filter(|layer| !parents.contains(layer.end_id()));
         let mut branches: Vec<_> = heads.map(|head| self.branch(head, &changes)).collect();
         let placed = branches.iter().flat_map(|branch| &branch.bases);
         let placed: BTreeSet<&str> = placed.map(|base| base.layer.id.as_str()).collect();
@@ -144,7 +144,7 @@ impl Catalog {
         layer: &str,
         timestamp: u64,
     ) -> Result<bool, Error> {
-        self.recall_points(storage, &Points::from([(cluster_id.to_owned(), [timestamp].into())])).await?;
+        self.load_parts_at(storage, &Points::from([(cluster_id.to_owned(), [timestamp].into())])).await?;
         let is_base = |of: &Layer| of.timestamp == timestamp && (of.id == layer || of.parent == layer);
         let has_base = |branch: &Branch<'_>| {
             let first = branch.bases.first().filter(|first| first.layer.timestamp <= timestamp);
@@ -165,7 +165,7 @@ impl<'a> Branch<'a> {
             points.extend(parts.map(|part| ((part.layer.as_str(), part.timestamp), at)));
             points.insert((step.layer.parent.as_str(), step.after), at);
         }
-        points.insert((self.head.end(), self.head.timestamp), self.steps.len());
+        points.insert((self.head.end_id(), self.head.timestamp), self.steps.len());
         points
     }
 

@@ -30,7 +30,7 @@ pub struct Chain<L = Manifest> {
 /// The rows that are taken from one file.
 #[derive(Clone, Debug)]
 pub struct Piece<'a> {
-    /// The layer.
+    /// The layer. Only the last one of a chain is sure to have its layout, its policy and its parts.
     pub layer: &'a Manifest,
     /// Its span with the file.
     pub span: &'a Span,
@@ -99,7 +99,7 @@ impl Chain {
 
     /// Returns the id of a layer that leads back to this state, also after the layers were folded.
     #[must_use]
-    pub fn end(&self) -> &str {
+    pub fn end_id(&self) -> &str {
         self.last().parts.last().map_or(&self.last().layer, |last| &last.layer)
     }
 

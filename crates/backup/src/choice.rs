@@ -110,7 +110,7 @@ impl<'a> Branch<'a> {
 impl fmt::Display for Branch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Layer { cluster_id, cluster_name, .. } = self.head;
-        write!(f, "--layer {}: cluster {cluster_id}", self.head.end())?;
+        write!(f, "--layer {}: cluster {cluster_id}", self.head.end_id())?;
         if !cluster_name.is_empty() {
             write!(f, " ({})", cluster_name.escape_debug())?;
         }
@@ -174,7 +174,7 @@ impl Catalog {
     /// # Errors
     /// No state fits, or several do. Or the storage has failed.
     pub async fn choose(&mut self, storage: &Storage, choice: &Choice) -> Result<Chain, Error> {
-        self.recall_choice(storage, choice).await?;
+        self.load_parts_for(storage, choice).await?;
         self.find(choice)?.1.load(storage).await
     }
 

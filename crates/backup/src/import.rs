@@ -125,7 +125,7 @@ impl<'a, T: Target> Import<'a, T> {
     ) -> Result<u64, Error> {
         let (pieces, mut changes) = (self.pieces(chain)?, 0);
         let file = self.resumed.as_ref().map(|resumed| resumed.file.clone()).unwrap_or_default();
-        let (layer, base) = (chain.end().to_owned(), chain.base.layer.clone());
+        let (layer, base) = (chain.end_id().to_owned(), chain.base.layer.clone());
         let mut progress =
             Progress { layer, timestamp: chain.timestamp, prefix: self.prefix.clone(), file, base };
         if self.resumed.is_none() || !planted(Canary::DeadWorkerWrites) {

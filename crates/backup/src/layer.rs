@@ -1,5 +1,7 @@
 //! What a catalog keeps of a layer. A log adds 8,760 layers a year, whose whole manifests would fill a gigabyte.
 
+use std::ops::Range;
+
 use proto::admin::v1::Origin;
 use proto::backup::v1::{Manifest, Part, Verification};
 
@@ -30,8 +32,10 @@ pub struct Layer {
     pub(crate) cluster_name: String,
     pub(crate) origin: Option<Box<Origin>>,
     pub(crate) parent: String,
-    /// If it was folded: the parts at both ends, and the inner ones that the catalog has recalled.
+    /// If it was folded: the parts at both ends, and the inner ones that the catalog has loaded.
     pub(crate) parts: Vec<Part>,
+    /// The earliest and the latest wall time of all parts. A worker with a slow clock may have taken the last one.
+    pub(crate) part_millis: Option<(u64, u64)>,
     /// Whether it does not go on from the etcd keyspace of its parent.
     pub(crate) interrupts_etcd: bool,
 }
@@ -43,6 +47,7 @@ impl Layer {
         let etcd = manifest.etcd.iter().flat_map(|etcd| etcd.keys.iter().chain(&etcd.leases));
         let files = manifest.spans.iter().chain(etcd).flat_map(|span| &span.files);
         let ends = [manifest.parts.first(), manifest.parts.last()].map(|part| Some(part?.timestamp));
+        let millis = manifest.parts.iter().map(|part| part.wall_millis);
         Self {
             id: manifest.layer.clone(),
             cluster_id: manifest.cluster_id.clone(),
@@ -57,6 +62,7 @@ impl Layer {
             origin: manifest.origin.clone().map(Box::new),
             parent: manifest.parent.clone(),
             parts: manifest.parts.iter().filter(|of| ends.contains(&Some(of.timestamp))).cloned().collect(),
+            part_millis: millis.clone().min().zip(millis.max()),
             interrupts_etcd: has_etcd_copy(manifest) || has_lost_etcd(manifest),
         }
     }
@@ -66,12 +72,13 @@ impl Layer {
     }
 
     /// Returns the id under which the layers after this one know it.
-    pub(crate) fn end(&self) -> &str {
+    pub(crate) fn end_id(&self) -> &str {
         self.parts.last().map_or(&self.id, |last| &last.layer)
     }
 
-    /// Returns its first and its last part, if it was folded.
-    pub(crate) fn outer_parts(&self) -> Option<(&Part, &Part)> {
-        self.parts.first().zip(self.parts.last())
+    /// Returns the timestamps of its inner parts, which lie strictly between those of the first and the last one.
+    pub(crate) fn inner_timestamps(&self) -> Range<u64> {
+        let ends = self.parts.first().zip(self.parts.last());
+        ends.map_or(0..0, |(first, last)| first.timestamp.saturating_add(1)..last.timestamp)
     }
 }

@@ -10,7 +10,7 @@
 //!   etcd       finds their files with the etcd keyspace
 //!   catalog    how the layers of a place fit together
 //!   layer      what a catalog keeps of each
-//!   parts      recalls the parts of folded layers that matter
+//!   parts      loads the parts of folded layers that matter
 //!   storage    the objects in a bucket or a folder, and their format
 //! ```
 

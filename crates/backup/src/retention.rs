@@ -1,6 +1,6 @@
 //! Decides which layers of a cluster can go, and deletes them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::canary::{Canary, planted};
@@ -43,6 +43,24 @@ fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Ve
     layers.map(Layer::folder).chain(unfinished.map(|(folder, _)| folder.clone())).collect()
 }
 
+/// Returns the layers that take the place of the expired ones: their folded hours, or all if whole states expire.
+fn successors<'a>(catalog: &'a Catalog, expired: &[Folder]) -> impl Iterator<Item = &'a Layer> {
+    let folded = BTreeMap::from_iter(catalog.folded().into_iter().map(|(part, whole)| (&part.id, &whole.id)));
+    let hours: Option<BTreeSet<_>> =
+        expired.iter().map(|folder| folded.get(&folder.layer).copied()).collect();
+    catalog.layers.iter().filter(move |layer| hours.as_ref().is_none_or(|hours| hours.contains(&layer.id)))
+}
+
+async fn readable_catalog(storage: &Storage, cluster_id: &str) -> Result<Catalog, Error> {
+    let catalog = storage.catalog(Some(cluster_id)).await?;
+    match catalog.unreadable.first() {
+        Some(Unreadable { why, .. }) => Err(Error::Unreadable(format!(
+            "nothing was pruned: {why}. If that layer is of no use, delete its folder"
+        ))),
+        None => Ok(catalog),
+    }
+}
+
 /// Deletes what is not needed to restore any state of the last `keep_for`. Returns the layers that were deleted.
 ///
 /// # Errors
@@ -53,17 +71,16 @@ pub async fn prune(
     now: Time,
     keep_for: Option<Duration>,
 ) -> Result<Vec<Folder>, Error> {
-    if keep_for.is_some() {
-        // A manifest can rot unseen, and older layers must not go for its sake.
-        storage.forget_layers();
+    storage.forget_daily(now);
+    let catalog = readable_catalog(storage, cluster_id).await?;
+    let mut expired = expired(&catalog, now, keep_for);
+    if !expired.is_empty() {
+        // A manifest may have rotted since it was read, and the layers that it replaces would then be needed.
+        successors(&catalog, &expired).for_each(|layer| storage.forget(&layer.folder()));
+        let confirmed =
+            BTreeSet::from_iter(self::expired(&readable_catalog(storage, cluster_id).await?, now, keep_for));
+        expired.retain(|folder| confirmed.contains(folder));
     }
-    let catalog = storage.catalog(Some(cluster_id)).await?;
-    if let Some(Unreadable { why, .. }) = catalog.unreadable.first() {
-        return Err(Error::Unreadable(format!(
-            "nothing was pruned: {why}. If that layer is of no use, delete its folder"
-        )));
-    }
-    let expired = expired(&catalog, now, keep_for);
     for folder in &expired {
         storage.delete(folder).await?;
     }

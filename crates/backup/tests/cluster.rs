@@ -134,6 +134,11 @@ impl Model {
         (0..10).for_each(|_| self.state.borrow_mut().pass(millis / 10));
     }
 
+    /// Sets the clock of the worker, which no longer agrees with the timestamps.
+    pub fn set_wall_time(&self, Time(millis): Time) {
+        self.state.borrow_mut().wall_millis = millis;
+    }
+
     pub fn clock(&self) -> u64 {
         self.state.borrow().clock
     }

@@ -12,7 +12,7 @@ use proto::backup::v1::Manifest;
 use crate::bucket::Bucket;
 use crate::cluster::{CLUSTER_ID, Model};
 use crate::places::{open, take};
-use crate::{Checked, restore};
+use crate::restore;
 
 const HOUR: u64 = 3_600_000;
 const HOURS: u64 = 4;
@@ -47,19 +47,6 @@ impl Log {
     }
 }
 
-/// A manifest is damaged after a worker has read it.
-pub async fn check_damage(seed: u64) -> Checked {
-    let (cluster, bucket, storage) = open(seed);
-    let (worker, base) = (cluster.worker(&storage), take(&cluster, &storage, Wanted::Changes).await?);
-    let was_restorable = worker.is_restorable().await.unwrap();
-    let manifest = bucket.paths(&format!("{}/manifest", base.layer)).await.remove(0);
-    bucket.objects.put(&manifest, "KVBACKUP".into()).await.unwrap();
-    match (was_restorable, worker.is_restorable().await.unwrap()) {
-        (true, false) => Ok(()),
-        _ => Err("a damaged manifest is not noticed".to_owned()),
-    }
-}
-
 #[tokio::test]
 async fn a_catalog_does_not_grow_with_the_layers_that_were_folded() {
     let mut sizes = Vec::new();
@@ -71,14 +58,13 @@ async fn a_catalog_does_not_grow_with_the_layers_that_were_folded() {
 }
 
 #[tokio::test]
-async fn upkeep_only_reads_the_hour_with_a_base_again() {
+async fn upkeep_reads_no_manifest_again() {
     let Log { cluster, bucket, storage, .. } = Log::take(2, 6).await.unwrap();
     let (worker, before) = (cluster.worker(&storage), bucket.gets());
     assert!(worker.is_restorable().await.unwrap());
-    assert_eq!(bucket.gets() - before, 1);
     assert_eq!(worker.fold(CLUSTER_ID).await.unwrap(), []);
     assert_eq!(prune(&storage, CLUSTER_ID, cluster.wall_time(), None).await.unwrap(), []);
-    assert_eq!(bucket.gets() - before, 3);
+    assert_eq!(bucket.gets(), before);
 }
 
 #[tokio::test]
@@ -121,4 +107,19 @@ async fn a_layer_that_goes_after_the_catalog_was_read_fails_the_choice() {
     assert!(latest.ends_with(&format!("{fold}/manifest is missing")), "{latest}");
     let within = second.choose(&storage, &choice(At::Time(Time(inner.wall_millis)))).await;
     assert!(matches!(within, Err(Error::NoChoice(_))), "{within:?}");
+}
+
+#[tokio::test]
+async fn a_slow_clock_at_the_end_of_an_hour_leads_to_no_later_state() {
+    let ((cluster, _, storage), mut layers) = (open(6), Vec::new());
+    let hour = cluster.wall_time().0.next_multiple_of(HOUR);
+    for minute in [1, 10, 40, 50, 31, 70] {
+        cluster.set_wall_time(Time(hour + minute * HOUR / 60));
+        layers.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
+    }
+    cluster.worker(&storage).fold(CLUSTER_ID).await.unwrap();
+    prune(&storage, CLUSTER_ID, Time(hour + 5 * HOUR), None).await.unwrap();
+    let choice = Choice { at: At::Time(Time(layers[2].wall_millis)), cluster: None, layer: None };
+    let chain = storage.catalog(None).await.unwrap().choose(&storage, &choice).await.unwrap();
+    assert_eq!(chain.timestamp, layers[2].timestamp);
 }

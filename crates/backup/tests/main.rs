@@ -10,6 +10,7 @@ mod histories;
 mod import;
 mod keyspace;
 mod places;
+mod rot;
 
 use std::collections::BTreeMap;
 
@@ -42,7 +43,7 @@ async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
         let checked = async {
             places::check_fork(seed).await?;
             places::check_swapped_files(seed).await?;
-            folds::check_damage(seed).await?;
+            rot::check_replaced_manifest(seed).await?;
             import::check(seed).await?;
             histories::check(seed).await
         };

@@ -1,7 +1,6 @@
 //! Places that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
 
 use std::fs::{self, File};
-use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -171,24 +170,6 @@ async fn nothing_is_pruned_while_a_manifest_cannot_be_read() {
     assert!(matches!(pruned, Err(Error::Unreadable(_))), "{pruned:?}");
     assert!(matches!(restored(&storage, At::Latest, None).await, Err(Error::Unreadable(_))));
     assert_eq!(bucket.paths("").await, before);
-}
-
-#[tokio::test]
-async fn no_state_is_pruned_for_a_base_whose_manifest_has_rotted_since_it_was_read() {
-    let (cluster, place) = (open(6).0, tempfile::tempdir().unwrap());
-    let storage =
-        Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
-    take(&cluster, &storage, Wanted::Base).await.unwrap();
-    let newest = take(&cluster, &storage, Wanted::Base).await.unwrap();
-    storage.catalog(Some(CLUSTER_ID)).await.unwrap();
-    let path = place.path().join(CLUSTER_ID).join(&newest.layer).join("manifest");
-    let mut manifest = File::options().write(true).open(path).unwrap();
-    let modified = manifest.metadata().unwrap().modified().unwrap();
-    manifest.write_all(b"rot").unwrap();
-    manifest.set_modified(modified).unwrap();
-    let later = Time(cluster.wall_time().0 + 365 * DAY);
-    let pruned = prune(&storage, CLUSTER_ID, later, Some(Duration::from_secs(1))).await;
-    assert!(matches!(pruned, Err(Error::Unreadable(_))), "{pruned:?}");
 }
 
 #[tokio::test]

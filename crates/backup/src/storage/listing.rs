@@ -9,10 +9,18 @@ use proto::backup::v1::Span;
 
 use super::{AT_ONCE, Folder, MANIFEST, SPAN, Storage, VERIFIED};
 use crate::canary::{Canary, planted};
-use crate::{Catalog, Error, Layer};
+use crate::{Catalog, Error, Layer, Time};
+
+/// In milliseconds.
+const DAY: u64 = 86_400_000;
 
 /// The layers of the last catalog. They are not read again while a listing shows the same of them.
-pub(super) type Known = BTreeMap<Folder, (Listed, Layer)>;
+#[derive(Debug, Default)]
+pub(super) struct Known {
+    layers: BTreeMap<Folder, (Listed, Layer)>,
+    /// The day of the last call of [`Storage::forget_daily`], counted from 1970.
+    day: Option<u64>,
+}
 
 /// What a listing shows of a layer.
 #[derive(PartialEq, Debug, Default)]
@@ -72,27 +80,39 @@ impl Storage {
             let layer = self.layer(&folder, &listed).await;
             (folder, listed, layer)
         };
-        let (mut catalog, mut known) = (Catalog::default(), Known::new());
+        let (mut catalog, mut complete) = (Catalog::default(), BTreeMap::new());
         let mut layers = stream::iter(listed).map(read).buffered(AT_ONCE);
         while let Some((folder, listed, layer)) = layers.next().await {
             match layer {
                 Ok(Some(layer)) => {
-                    catalog.layers.push(layer.clone());
-                    known.insert(folder, (listed, layer));
+                    catalog.layers.push(layer);
+                    complete.insert(folder, listed);
                 }
                 Ok(None) => catalog.unfinished.push((folder, listed.modified)),
                 Err(error) => catalog.add_unreadable(folder, error)?,
             }
         }
-        *self.known() = known;
         catalog.layers.sort_by_key(|layer| (layer.timestamp, layer.wall_millis));
-        catalog.recall_joints(self).await?;
+        catalog.load_parts_for_branches(self).await?;
+        let known = catalog.layers.iter().filter_map(|layer| {
+            let (folder, listed) = complete.remove_entry(&layer.folder())?;
+            Some((folder, (listed, layer.clone())))
+        });
+        self.known().layers = known.collect();
         Ok(catalog)
     }
 
-    /// Makes the next catalog read all manifests.
-    pub(crate) fn forget_layers(&self) {
-        self.known().clear();
+    /// Makes the next catalog read the manifest of a layer again.
+    pub(crate) fn forget(&self, folder: &Folder) {
+        self.known().layers.remove(folder);
+    }
+
+    /// Does so for all layers once a day, because a manifest can rot without any change in the listing.
+    pub(crate) fn forget_daily(&self, Time(now): Time) {
+        let mut known = self.known();
+        if known.day.replace(now / DAY).is_some_and(|day| day != now / DAY) {
+            known.layers.clear();
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -100,7 +120,7 @@ impl Storage {
     }
 
     async fn layer(&self, folder: &Folder, listed: &Listed) -> Result<Option<Layer>, Error> {
-        let known = self.known().remove(folder);
+        let known = self.known().layers.remove(folder);
         if let Some((_, layer)) =
             known.filter(|(then, _)| then == listed || planted(Canary::ManifestRemembered))
         {

@@ -174,7 +174,8 @@ impl Storage {
     pub(crate) async fn manifest_of(&self, layer: &Layer) -> Result<Manifest, Error> {
         let folder = layer.folder();
         let missing = || self.flawed(&folder.object(MANIFEST), Flaw::Missing);
-        let manifest = self.manifest(&folder).await?.ok_or_else(missing)?;
+        let manifest =
+            self.manifest(&folder).await.inspect_err(|_| self.forget(&folder))?.ok_or_else(missing)?;
         // Two workers may store the same layer, one before and one after an import into the etcd keyspace.
         if Layer::of(&manifest).interrupts_etcd != layer.interrupts_etcd {
             return Err(Error::Contended("a layer in this place"));

@@ -116,7 +116,7 @@ impl<C: Cluster> Worker<'_, C> {
     /// Folds the layers of each hour that is over into one, which can stand in for them. Returns the new layers.
     ///
     /// # Errors
-    /// The storage has failed, or a file cannot be used.
+    /// The storage has failed. Or a file cannot be used, in which case the other hours are still folded.
     pub async fn fold(&self, cluster_id: &str) -> Result<Vec<Manifest>, Error> {
         let catalog = self.storage.catalog(Some(cluster_id)).await?;
         let Some(branch) = catalog.branches().into_iter().rfind(|branch| !branch.steps.is_empty()) else {
@@ -127,29 +127,39 @@ impl<C: Cluster> Worker<'_, C> {
             let stands_alone = !step.layer.parts.is_empty() || step.layer.interrupts_etcd;
             (!stands_alone).then_some(step.layer.wall_millis / HOUR)
         };
-        let mut folded = Vec::new();
+        let (mut folded, mut damage) = (Vec::new(), None);
         for steps in branch.steps.chunk_by(|one, next| hour(one).is_some() && hour(one) == hour(next)) {
             let [_, .., last] = steps else { continue };
             if hour(last) >= Some(branch.head.wall_millis / HOUR) {
                 continue;
             }
-            let steps = load_steps(self.storage, steps).await?;
-            let steps: Vec<_> = steps.iter().map(Step::as_ref).collect();
-            let (first, last) = (steps[0], steps[steps.len() - 1]);
-            let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
-            let all = KeySpan::default();
-            let layer = Manifest {
-                layer: folder.layer.clone(),
-                parent: first.layer.parent.clone(),
-                after: first.layer.after,
-                spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
-                etcd: self.fold_etcd(&folder, &steps).await?,
-                parts: steps.iter().map(|step| end_of(step.layer)).collect(),
-                ..last.layer.clone()
-            };
-            folded.push(self.storage.store_manifest(layer).await?);
+            match self.fold_hour(cluster_id, steps).await {
+                Ok(layer) => folded.push(layer),
+                // Otherwise no later hour would ever be folded.
+                Err(error @ Error::Object { .. }) => _ = damage.get_or_insert(error),
+                Err(error) => return Err(error),
+            }
         }
-        Ok(folded)
+        damage.map_or(Ok(folded), Err)
+    }
+
+    /// Stores one layer with the changes of several.
+    async fn fold_hour(&self, cluster_id: &str, steps: &[Step<&Layer>]) -> Result<Manifest, Error> {
+        let steps = load_steps(self.storage, steps).await?;
+        let steps: Vec<_> = steps.iter().map(Step::as_ref).collect();
+        let (first, last) = (steps[0], steps[steps.len() - 1]);
+        let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
+        let all = KeySpan::default();
+        let layer = Manifest {
+            layer: folder.layer.clone(),
+            parent: first.layer.parent.clone(),
+            after: first.layer.after,
+            spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
+            etcd: self.fold_etcd(&folder, &steps).await?,
+            parts: steps.iter().map(|step| end_of(step.layer)).collect(),
+            ..last.layer.clone()
+        };
+        self.storage.store_manifest(layer).await
     }
 
     /// Stores the rows of some pieces as one span.
