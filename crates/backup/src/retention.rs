@@ -44,10 +44,11 @@ fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Ve
 }
 
 /// Returns the layers that take the place of the expired ones: their folded hours, or all if whole states expire.
-fn successors<'a>(catalog: &'a Catalog, expired: &[Folder]) -> impl Iterator<Item = &'a Layer> {
+fn replacements<'a>(catalog: &'a Catalog, expired: &[Folder]) -> impl Iterator<Item = &'a Layer> {
     let folded = BTreeMap::from_iter(catalog.folded().into_iter().map(|(part, whole)| (&part.id, &whole.id)));
-    let hours: Option<BTreeSet<_>> =
-        expired.iter().map(|folder| folded.get(&folder.layer).copied()).collect();
+    let unfinished = BTreeSet::from_iter(catalog.unfinished.iter().map(|(folder, _)| folder));
+    let complete = expired.iter().filter(|folder| !unfinished.contains(folder));
+    let hours: Option<BTreeSet<_>> = complete.map(|folder| folded.get(&folder.layer).copied()).collect();
     catalog.layers.iter().filter(move |layer| hours.as_ref().is_none_or(|hours| hours.contains(&layer.id)))
 }
 
@@ -76,7 +77,7 @@ pub async fn prune(
     let mut expired = expired(&catalog, now, keep_for);
     if !expired.is_empty() {
         // A manifest may have rotted since it was read, and the layers that it replaces would then be needed.
-        successors(&catalog, &expired).for_each(|layer| storage.forget(&layer.folder()));
+        replacements(&catalog, &expired).for_each(|layer| storage.forget(&layer.folder()));
         let confirmed =
             BTreeSet::from_iter(self::expired(&readable_catalog(storage, cluster_id).await?, now, keep_for));
         expired.retain(|folder| confirmed.contains(folder));
