@@ -10,6 +10,7 @@ pub(crate) mod full;
 mod install;
 mod kill;
 mod manifest;
+mod memtable;
 mod moves;
 mod parallel;
 mod passing;

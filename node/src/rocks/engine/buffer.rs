@@ -1,5 +1,5 @@
 //! Collects the batches of all ranges, and hands them to RocksDB as one. Each write to RocksDB has a fixed cost, and
-//! its memtable takes sorted keys much faster. Without a write-ahead log, waiting here makes nothing less durable.
+//! sorted keys share their way through the memtable. Without a write-ahead log, waiting here makes nothing less durable.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;

@@ -58,14 +58,12 @@ impl EngineSettings {
     }
 
     pub(super) fn options(&self) -> Result<Options, Cause> {
-        // Changes arrive sorted, so the memtable searches from the last place among the keys of the same kind.
-        let hints = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.1";
         // Every new table puts its index and filter into the cache, where they would stay long after the table is gone.
         // At this value, RocksDB evicts the blocks of a deleted table until it meets one that is not cached. It should
         // search no further, because the last reader of the table does that work, and that may be the store loop.
         let uncache = "uncache_aggressiveness=1";
-        let mut options =
-            database::options(self.pieces())?.get_options_from_string(format!("{hints};{uncache}"))?;
+        let mut options = database::options(self.pieces())?.get_options_from_string(uncache)?;
+        memtable::install(&mut options);
         options.set_level_zero_file_num_compaction_trigger(MERGED_FILES as i32);
         if self.is_throttled {
             // No margin would do. The log may hold many memtables' worth of entries that have to be applied, and any number
