@@ -85,9 +85,10 @@ class Tree final : public MemTableRep {
   size_t ApproximateMemoryUsage() override { return bytes_.load(std::memory_order_relaxed); }
 
   bool Contains(const char* encoded) const override {
+    const Slice wanted = KeyOf(encoded);
     Cursor cursor(callbacks_, tree_.get());
-    cursor.Seek({}, encoded);
-    return cursor.Valid() && KeyOf(cursor.key()) == KeyOf(encoded);
+    cursor.Seek(wanted, nullptr);
+    return cursor.Valid() && KeyOf(cursor.key()) == wanted;
   }
 
   // The inherited method leaks its iterator.
