@@ -110,6 +110,17 @@ impl Bed {
         Ok(())
     }
 
+    /// Returns whether some keys have another leader than when the last load began. Its operations on them were
+    /// forwarded from then on.
+    ///
+    /// # Errors
+    /// See [`Bed::find_leaders`].
+    pub async fn have_leaders_moved(&mut self) -> Result<bool, BenchError> {
+        let before = joined(&self.routes);
+        self.find_leaders().await?;
+        Ok(joined(&self.routes) != before)
+    }
+
     /// Writes every key once.
     ///
     /// # Errors
@@ -226,6 +237,11 @@ pub fn unary(system: System) -> Protocol {
     }
 }
 
+/// Joins neighbouring ranges with the same leader.
+fn joined(routes: &[Route]) -> Vec<Route> {
+    routes.chunk_by(|a, b| a.server == b.server).map(|same| same[0]).collect()
+}
+
 /// Writes the keys of each batch in one request.
 async fn fill(
     mut link: Link,
@@ -255,4 +271,20 @@ async fn fill(
 
 fn failed_fill(reason: &str) -> BenchError {
     BenchError::Call { what: "filling the key space".to_owned(), reason: reason.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_split_alone_moves_no_leader() {
+        let of = |routes: &[_]| {
+            joined(&routes.iter().map(|&(start, server)| Route { start, server }).collect::<Vec<_>>())
+        };
+        let before = of(&[(0, 1), (10, 2)]);
+        assert_eq!(of(&[(0, 1), (5, 1), (10, 2), (15, 2)]), before);
+        assert_ne!(of(&[(0, 1), (5, 2), (10, 2)]), before);
+        assert_ne!(of(&[(0, 1), (10, 1)]), before);
+    }
 }

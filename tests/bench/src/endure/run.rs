@@ -37,6 +37,8 @@ const GETS: Duration = Duration::from_secs(5);
 const SETTLING: u32 = 3;
 /// How often settled gets take turns with those on small data. The speed of a machine varies from minute to minute.
 const ROUNDS: usize = 3;
+/// How often settled gets are measured at most while leaders move. After a rest, these spread within seconds.
+const TRIES: usize = 3;
 
 /// The figures of one interval. Sizes are those of the largest server.
 #[derive(Clone, Debug, Serialize)]
@@ -153,7 +155,9 @@ impl Run {
         for _ in 0..ROUNDS {
             // What the large cluster still does in the background would slow the small one down, too.
             until_idle(&bed.cluster.pids()).await;
-            let large = LargeGets::measure(async |workload| run(&mut bed, workload, short).await).await?;
+            let undisturbed =
+                async |workload| undisturbed(&mut bed, async |bed| run(bed, workload, short).await).await;
+            let large = LargeGets::measure(undisturbed).await?;
             // In a new cluster, as in `compare`, the data are still in the memtable. That is the fastest case.
             let mut other = start_bed(&small_setup, FEW_KEYS.min(keys)).await?;
             other.fill(VALUE, seed).await?;
@@ -199,6 +203,21 @@ impl Sample {
         );
         line(self.seconds, "puts", &self.puts, &sizes)
     }
+}
+
+/// Measures again if leaders have moved meanwhile, because the load would not follow them as a client does.
+async fn undisturbed(
+    bed: &mut Bed,
+    mut measure: impl AsyncFnMut(&mut Bed) -> Result<Measured, BenchError>,
+) -> Result<Measured, BenchError> {
+    for _ in 1..TRIES {
+        let measured = measure(bed).await?;
+        if !bed.have_leaders_moved().await? {
+            return Ok(measured);
+        }
+        say!("  leaders moved during {:.0} gets/s: measuring again", measured.operations_per_second);
+    }
+    measure(bed).await
 }
 
 async fn ranges(bed: &Bed) -> Result<Vec<Range>, BenchError> {
