@@ -9,7 +9,7 @@ use super::pieces::Pieces;
 use super::tables::Tables;
 use crate::disk::Cause;
 
-/// New tables can be a little larger than those that they replace, in bytes.
+/// New tables can be larger than those that they replace, usually by less than this many bytes.
 const MARGIN: u64 = 1 << 20;
 
 /// Returns the free space that a compaction can take, even after the database has grown.

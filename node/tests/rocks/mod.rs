@@ -2,6 +2,7 @@
 //! only real files have.
 
 mod chunks;
+mod compression;
 mod conformance;
 pub(crate) mod damage;
 pub(crate) mod files;

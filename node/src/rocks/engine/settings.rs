@@ -87,6 +87,7 @@ impl EngineSettings {
         let mut levels = [DBCompressionType::Lz4; 7];
         levels[..2].fill(DBCompressionType::None);
         options.set_compression_per_level(&levels);
+        compression_backoff::install(&mut options);
         compaction_trigger::install::<Removals>(&mut options);
         Ok(options)
     }
