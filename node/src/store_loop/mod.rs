@@ -55,6 +55,7 @@ mod surveyor;
 mod tests;
 mod waiting;
 mod watchdog;
+mod work_queue;
 mod workers;
 mod write_limit;
 

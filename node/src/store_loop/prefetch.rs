@@ -4,11 +4,10 @@
 //! A prefetch only costs time if the data are in memory anyway. So most requests go straight to the loop, until samples
 //! show that they read from the disk. Later requests can overtake one that is prefetched.
 
-use std::fs::File;
+use std::ffi::c_long;
 use std::iter::repeat_n;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use store::command::request::{RequestError, Token};
 use store::storage::engine::Engine;
@@ -16,9 +15,9 @@ use store::storage::engine::Engine;
 use super::counters::Counters;
 use super::inbox::{ClientRequest, Inbox};
 use super::lookup::{Lookup, Reads};
-use super::queue::Queue;
 use super::requests::Callback;
 use super::watchdog::Pulse;
+use super::work_queue::WorkQueue;
 
 /// How many reads a pool of threads has the disk do at once.
 pub(crate) const POOL_THREADS: usize = 16;
@@ -26,13 +25,13 @@ pub(crate) const POOL_THREADS: usize = 16;
 pub(super) const THREADS: usize = 2 * POOL_THREADS;
 /// One in so many requests is a sample.
 const PART: usize = 64;
-/// All reads are prefetched while more than one in so many of their lookups needs the disk.
+/// The same while all requests are prefetched, when a sample costs little more than any other request.
+const PREFETCHED_PART: usize = 16;
+/// All reads are prefetched while about one in so many of their lookups needs the disk, or more.
 const READ_CREDIT: usize = 64;
 /// The same for writes, whose prefetch costs more CPU time.
 const WRITE_CREDIT: usize = 16;
-/// The thread of a pool that gets all samples, and judges by its own reads. Only one does, as that takes an open file.
-const SAMPLER: usize = 0;
-/// After this many lookups of that thread without the disk, only samples are left.
+/// After this many sampled lookups without the disk, only samples are left.
 const MAX_CREDIT: usize = 3 * READ_CREDIT;
 
 /// The way from clients to the inbox.
@@ -45,20 +44,32 @@ pub(crate) struct Prefetcher {
 
 /// The state that some threads share.
 struct Pool {
-    /// For each thread, lookups of the requests that the inbox holds back, whose number it limits. A request is released
-    /// when all its lookups are done.
-    queues: [Queue<(Lookup, Arc<Token>)>; POOL_THREADS],
+    /// The lookups of the requests that the inbox holds back, whose number it limits.
+    queue: WorkQueue<Job>,
     requests: AtomicUsize,
-    /// Whether all requests are prefetched.
-    is_on: AtomicBool,
+    /// All requests are prefetched while this is above zero.
+    credit: AtomicUsize,
     /// How many prefetches one read from the disk pays for.
     credit_per_read: usize,
 }
 
+struct Job {
+    lookup: Lookup,
+    /// The request is released when all its lookups are done.
+    held: Arc<Token>,
+    is_sample: bool,
+}
+
 impl Pool {
     fn new(credit_per_read: usize) -> Self {
-        let (requests, is_on) = Default::default();
-        Self { queues: std::array::from_fn(|_| Queue::new()), requests, is_on, credit_per_read }
+        let (requests, credit) = Default::default();
+        Self { queue: WorkQueue::new(), requests, credit, credit_per_read }
+    }
+
+    fn note_sample(&self, used_disk: bool) {
+        self.credit.update(Ordering::Relaxed, Ordering::Relaxed, |credit| {
+            if used_disk { (credit + self.credit_per_read).min(MAX_CREDIT) } else { credit.saturating_sub(1) }
+        });
     }
 }
 
@@ -71,18 +82,18 @@ impl Prefetcher {
     pub(super) fn push(&self, request: ClientRequest) -> Result<(), (Callback, RequestError)> {
         let Some(reads) = Reads::of(&request.request) else { return self.inbox.push(request) };
         let pool = if request.is_write { &self.writes } else { &self.reads };
-        let (number, is_on) =
-            (pool.requests.fetch_add(1, Ordering::Relaxed), pool.is_on.load(Ordering::Relaxed));
-        if number % PART != PART - 1 && !is_on {
+        let is_on = pool.credit.load(Ordering::Relaxed) > 0;
+        let part = if is_on { PREFETCHED_PART } else { PART };
+        // All lookups of a sample count, because its first key may be a hot one.
+        let is_sample = pool.requests.fetch_add(1, Ordering::Relaxed) % part == part - 1;
+        if !is_sample && !is_on {
             return self.inbox.push(request);
         }
         let lookups = reads.lookups();
         // No reference may stay here, or the request would never be released.
         let held = repeat_n(Arc::new(self.inbox.hold(request)?), lookups.len());
-        for (position, job) in lookups.into_iter().zip(held).enumerate() {
-            // A sample goes to the sampler whole, because its first key may be a hot one.
-            let thread = if is_on { number.wrapping_add(position) % POOL_THREADS } else { SAMPLER };
-            pool.queues[thread].push(job, usize::MAX);
+        for (lookup, held) in lookups.into_iter().zip(held) {
+            pool.queue.push(Job { lookup, held, is_sample });
         }
         Ok(())
     }
@@ -90,37 +101,26 @@ impl Prefetcher {
     /// Does the work of the thread with this number, until the prefetcher is closed.
     pub(super) fn run(&self, thread: usize, engine: &impl Engine, pulse: &Pulse, counters: &Counters) {
         let pool = if thread < POOL_THREADS { &self.reads } else { &self.writes };
-        let thread = thread % POOL_THREADS;
-        let statistics = (thread == SAMPLER).then(io_statistics).flatten();
-        let disk_bytes = || statistics.as_ref().and_then(bytes_read_from_disks);
-        let (mut taken, mut read, mut credit) = (Vec::new(), disk_bytes(), 0_usize);
-        while pool.queues[thread].take(&mut taken, None) {
-            let lookups = taken.len();
-            counters.prefetches.add(lookups);
-            for (lookup, held) in taken.drain(..) {
-                pulse.begin();
-                // If the loop needs these data, it meets the same error, and acts on it.
-                let _ = lookup.read(engine);
-                pulse.end();
-                if Arc::into_inner(held).is_some_and(|held| !self.inbox.release(held)) {
-                    return;
-                }
+        while let Some(Job { lookup, held, is_sample }) = pool.queue.pop() {
+            counters.prefetches.add(1);
+            let before = is_sample.then(blocks_read_from_disks);
+            pulse.begin();
+            // If the loop needs these data, it meets the same error, and acts on it.
+            let _ = lookup.read(engine);
+            pulse.end();
+            if let Some(before) = before {
+                pool.note_sample(blocks_read_from_disks() != before);
             }
-            if thread == SAMPLER {
-                let used_disk = std::mem::replace(&mut read, disk_bytes()) != read;
-                credit = if used_disk {
-                    (credit + pool.credit_per_read).min(MAX_CREDIT)
-                } else {
-                    credit.saturating_sub(lookups)
-                };
-                pool.is_on.store(credit > 0, Ordering::Relaxed);
+            if Arc::into_inner(held).is_some_and(|held| !self.inbox.release(held)) {
+                return;
             }
         }
     }
 
     /// Ends the threads. The inbox must be closed.
     pub(super) fn close(&self) {
-        self.reads.queues.iter().chain(&self.writes.queues).for_each(Queue::close);
+        self.reads.queue.close();
+        self.writes.queue.close();
     }
 }
 
@@ -139,10 +139,11 @@ impl DiskSampler {
 
     /// Runs a get on this thread.
     pub(crate) fn get<T>(&self, get: impl FnOnce() -> T) -> T {
-        let is_sample = self.gets.fetch_add(1, Ordering::Relaxed) % PART == PART - 1;
-        let Some(statistics) = is_sample.then(io_statistics).flatten() else { return get() };
-        let (before, found) = (bytes_read_from_disks(&statistics), get());
-        let used_disk = bytes_read_from_disks(&statistics) != before;
+        if self.gets.fetch_add(1, Ordering::Relaxed) % PART != PART - 1 {
+            return get();
+        }
+        let (before, found) = (blocks_read_from_disks(), get());
+        let used_disk = blocks_read_from_disks() != before;
         let credit =
             if used_disk { READ_CREDIT } else { self.credit.load(Ordering::Relaxed).saturating_sub(1) };
         self.credit.store(credit, Ordering::Relaxed);
@@ -150,18 +151,15 @@ impl DiskSampler {
     }
 }
 
-fn io_statistics() -> Option<File> {
-    File::open("/proc/thread-self/io").ok()
+/// Returns how much this thread has read that the kernel did not have in its cache, if the kernel counts that.
+#[cfg(target_os = "linux")]
+fn blocks_read_from_disks() -> Option<c_long> {
+    use nix::sys::resource::{UsageWho, getrusage};
+
+    getrusage(UsageWho::RUSAGE_THREAD).ok().map(|usage| usage.block_reads())
 }
 
-/// Returns how much a thread has read that the kernel did not have in its cache, if the kernel counts that.
-fn bytes_read_from_disks(statistics: &File) -> Option<u64> {
-    let mut text = [0; 256];
-    let length = statistics.read_at(&mut text, 0).ok()?;
-    str::from_utf8(&text[..length])
-        .ok()?
-        .lines()
-        .find_map(|line| line.strip_prefix("read_bytes: "))?
-        .parse()
-        .ok()
+#[cfg(not(target_os = "linux"))]
+fn blocks_read_from_disks() -> Option<c_long> {
+    None
 }
