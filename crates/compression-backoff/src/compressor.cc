@@ -5,13 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "c_options.h"
 #include "rocksdb/advanced_compression.h"
-#include "rocksdb/options.h"
-
-// The C API leaves this type to its users, who have to define it like RocksDB's db/c.cc.
-struct rocksdb_options_t {
-  rocksdb::Options rep;
-};
 
 namespace {
 

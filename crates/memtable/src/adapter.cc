@@ -4,15 +4,10 @@
 #include <cstddef>
 #include <memory>
 
+#include "c_options.h"
 #include "db/lookup_key.h"
 #include "memory/arena.h"
 #include "rocksdb/memtablerep.h"
-#include "rocksdb/options.h"
-
-// The C API leaves this type to its users, who have to define it like RocksDB's db/c.cc.
-struct rocksdb_options_t {
-  rocksdb::Options rep;
-};
 
 // The same as in lib.rs.
 enum class Move : int { kFirst, kLast, kSeek, kSeekForPrev, kNext, kPrev };

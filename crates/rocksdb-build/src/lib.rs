@@ -8,6 +8,8 @@ use std::path::PathBuf;
 /// Also tells librocksdb-sys where the headers are, if they are not its own. The memtable needs two private ones too, so
 /// this must be the folder `include` of RocksDB's sources.
 const INCLUDE: &str = "ROCKSDB_INCLUDE_DIR";
+/// The folder of the headers that the extensions share.
+const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/include");
 
 /// Compiles and links `source` for the calling build script.
 ///
@@ -17,6 +19,7 @@ pub fn compile(source: &str) {
     let bindings = var_os("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys names its folder");
     let headers = PathBuf::from(bindings).join(var_os(INCLUDE).unwrap_or_else(|| "rocksdb/include".into()));
     println!("cargo::rerun-if-changed={source}");
+    println!("cargo::rerun-if-changed={SHARED}");
     println!("cargo::rerun-if-env-changed={INCLUDE}");
     cc::Build::new()
         .cpp(true)
@@ -24,6 +27,7 @@ pub fn compile(source: &str) {
         .define("NDEBUG", "1")
         // Hides the warnings about these headers.
         .flags([format!("-isystem{}", headers.display()), format!("-isystem{}/..", headers.display())])
+        .include(SHARED)
         .file(source)
         .compile(&var("CARGO_PKG_NAME").expect("cargo names the package"));
 }
