@@ -106,7 +106,7 @@ impl Shared {
             counts: Arc::default(),
             spans: Pool::new(threads),
             points: Pool::new(DISK_THREADS as u32),
-            disk: Arc::default(),
+            disk: Arc::new(DiskSampler::for_reads()),
             history: Pool::new(threads),
             large: Room::new(largest_response + largest_response / 2),
             largest_response,
