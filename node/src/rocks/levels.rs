@@ -74,6 +74,12 @@ impl Gauge {
         self.0.waiting_memtables().unwrap_or_default() >= pieces::WAITING_MEMTABLES as u64
     }
 
+    /// Returns the memory used by all memtables.
+    #[must_use]
+    pub fn memtable_bytes(&self) -> u64 {
+        self.0.property("rocksdb.cur-size-all-mem-tables").unwrap_or_default()
+    }
+
     fn youngest_files(&self) -> u64 {
         let files = self.0.db.property_value("rocksdb.num-files-at-level0").ok().flatten();
         files.and_then(|files| files.parse().ok()).unwrap_or_default()
@@ -84,7 +90,7 @@ impl Gauge {
     pub fn levels(&self) -> Levels {
         let value = |name: &str| self.0.db.property_int_value(name).ok().flatten().unwrap_or_default();
         Levels {
-            memtable_bytes: value("rocksdb.cur-size-all-mem-tables"),
+            memtable_bytes: self.memtable_bytes(),
             waiting_memtables: self.0.waiting_memtables().unwrap_or_default(),
             youngest_files: self.youngest_files(),
             table_bytes: value("rocksdb.live-sst-files-size") + value("rocksdb.live-blob-file-size"),
