@@ -4,12 +4,12 @@ use std::iter::repeat_n;
 
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
-use rand::Rng;
 use rocksdb::{DB, Options};
 use store::storage::engine::{Engine, Span};
 use tempfile::TempDir;
 
 use super::files::ending;
+use super::small;
 
 const VALUE: usize = 1_000;
 /// The values in a block.
@@ -18,10 +18,7 @@ const BLOCK: usize = 16;
 /// Writes one value per item, compressible if the item is true. Returns the space that they take, in whole blocks.
 fn stored_blocks(compressible: impl Iterator<Item = bool>) -> usize {
     let entry = |(key, compresses): (usize, bool)| {
-        let mut value = vec![0; VALUE];
-        if !compresses {
-            rand::rng().fill(&mut value[..]);
-        }
+        let value = if compresses { vec![0; VALUE] } else { small::value(key as u64, VALUE) };
         (Bytes::copy_from_slice(&key.to_be_bytes()), Bytes::from(value))
     };
     let entries: Vec<_> = compressible.enumerate().map(entry).collect();
