@@ -3,7 +3,7 @@
 
 use super::{Config, Size};
 use crate::log_store::MAX_SEGMENT;
-use crate::rocks::{MEMTABLES, Pieces};
+use crate::rocks::{MEMTABLES, MaxScale, Pieces, WAITING_MEMTABLES};
 
 /// The smallest budget that can be configured. If the machine or cgroup has less memory, the node uses this much
 /// anyway.
@@ -11,7 +11,7 @@ pub const MIN_MEMORY: Size = Size(192 << 20);
 /// While the database is small, larger memtables save little.
 const MAX_DATA_MEMTABLE: usize = 40 << 20;
 /// Later they grow to this many times their size. After a crash, a node applies their content again.
-const MAX_SCALE: f64 = 2.5;
+const MAX_SCALE: f64 = 5.0;
 /// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
 /// can become before it is compacted.
 const MAX_LOG_MEMTABLE: usize = 64 << 20;
@@ -125,11 +125,19 @@ impl Budget {
     /// Returns how many times their size the memtables and the young levels of a large database may have. They only take
     /// what is left over of the memory and of the reserve.
     #[must_use]
-    pub fn max_scale(&self) -> f64 {
-        let data = Pieces::new(self.data_memtable, self.table);
-        let memory = (self.memory / 4 * 3).saturating_sub(self.accounted()) as f64 / data.flush() as f64;
-        let spare = self.reserve() - self.least_reserve() as u64;
-        let disk = spare as f64 / data_reserve(data) as f64;
+    pub fn max_scale(&self) -> MaxScale {
+        // Segments keep the share of one memtable, for their index and their buffer.
+        let inherited = (MEMTABLES - 1) * self.log_memtable;
+        let [beside_log, alone] = [0, inherited].map(|unused| self.scale_beside(self.accounted() - unused));
+        MaxScale { beside_log, alone }
+    }
+
+    fn scale_beside(&self, used_memory: usize) -> f64 {
+        let spare_memory = (self.memory / 4 * 3).saturating_sub(used_memory);
+        // Writes stop before the last memtable exceeds its first size.
+        let memory = spare_memory as f64 / (WAITING_MEMTABLES * self.data_memtable) as f64;
+        let spare_disk = self.reserve() - self.least_reserve() as u64;
+        let disk = spare_disk as f64 / data_reserve(Pieces::new(self.data_memtable, self.table)) as f64;
         (1.0 + memory.min(disk)).min(MAX_SCALE)
     }
 
@@ -175,16 +183,30 @@ mod tests {
             (0..8).flat_map(|shift| [1, 16, 100, 1_000].map(|disk| (MIN_MEMORY.0 << shift, disk)))
         {
             let budget = budget(memory, disk * GIB);
-            let scaled = |bytes: usize| (bytes as f64 * budget.max_scale()) as usize;
-            let grown =
-                Budget { data_memtable: scaled(budget.data_memtable), table: scaled(budget.table), ..budget };
-            assert!(grown.accounted() <= memory / 4 * 3, "{grown:?}");
-            assert_eq!(grown.reserve(), budget.reserve(), "{grown:?}");
+            let MaxScale { beside_log, alone } = budget.max_scale();
+            for (scale, unused_by_log) in [(beside_log, 0), (alone, 3 * budget.log_memtable)] {
+                let [data_memtable, table] =
+                    [budget.data_memtable, budget.table].map(|bytes| (bytes as f64 * scale) as usize);
+                let grown = Budget { data_memtable, table, ..budget };
+                let unused_in_last = data_memtable - budget.data_memtable;
+                assert!(grown.accounted() - unused_by_log - unused_in_last <= memory / 4 * 3, "{grown:?}");
+                assert_eq!(grown.reserve(), budget.reserve(), "{grown:?}");
+            }
         }
-        let scale = |(memory, disk): (usize, u64)| {
-            (10.0 * budget(memory << 20, disk * GIB).max_scale()).floor() / 10.0
+        let scales = |(memory, disk): (usize, u64)| {
+            let MaxScale { beside_log, alone } = budget(memory << 20, disk * GIB).max_scale();
+            [beside_log, alone].map(|scale| (10.0 * scale).floor() / 10.0)
         };
-        assert_eq!([(4_096, 8), (1_024, 500), (4_096, 100), (2_048, 128)].map(scale), [1.0, 1.3, 1.9, 2.5]);
+        assert_eq!(
+            [(4_096, 8), (4_096, 100), (1_024, 500), (2_048, 500), (4_096, 500)].map(scales),
+            [[1.0, 1.0], [1.9, 1.9], [1.4, 2.4], [3.1, 4.4], [5.0, 5.0]]
+        );
+    }
+
+    #[test]
+    fn a_large_cache_leaves_no_room_to_grow() {
+        let config = Config { block_cache_bytes: Some(Size(1 << 30)), ..Config::default() };
+        assert_eq!(Budget::of(&config, Size(2 << 30), 500 * GIB).max_scale().alone, 1.0);
     }
 
     #[test]

@@ -36,6 +36,8 @@ const LIVE_MIGRATION: u64 = 16 << 20;
 pub struct LogSettings {
     /// A segment is full at this size.
     pub segment_bytes: usize,
+    /// How much of the log one flush of the largest memtable makes unneeded.
+    pub flush_bytes: usize,
     /// The size of each of up to four memtables, while the logs are in RocksDB. Entries that are deleted while they
     /// are in a memtable are never written again.
     pub memtable_bytes: usize,
@@ -47,7 +49,13 @@ pub struct LogSettings {
 
 impl Default for LogSettings {
     fn default() -> Self {
-        Self { segment_bytes: MAX_SEGMENT, memtable_bytes: 32 << 20, cache_bytes: 4 << 20, reserve_bytes: 0 }
+        Self {
+            segment_bytes: MAX_SEGMENT,
+            flush_bytes: 0,
+            memtable_bytes: 32 << 20,
+            cache_bytes: 4 << 20,
+            reserve_bytes: 0,
+        }
     }
 }
 
@@ -88,6 +96,8 @@ pub struct DiskLogStore {
     settings: LogSettings,
     /// Whether the migration waits for the next start.
     is_postponed: bool,
+    /// Runs after the migration.
+    when_moved: Option<Box<dyn FnOnce() + Send>>,
     failed: Failed<LogStoreError>,
 }
 
@@ -107,7 +117,7 @@ impl DiskLogStore {
         let rocks = RocksLogStore::open(path, settings.memtable_bytes, settings.cache_bytes)?;
         let reader = DiskLogReader::new(rocks.reader());
         let segments = if rocks.was_retired() {
-            let segments = SegmentLog::open(&folder, settings.segment_bytes).map_err(Cause::of_log)?;
+            let segments = SegmentLog::open(&folder, settings).map_err(Cause::of_log)?;
             reader.switch_to(segments.reader());
             Some(segments)
         } else {
@@ -115,7 +125,12 @@ impl DiskLogStore {
             None
         };
         let (path, settings, failed) = (path.to_owned(), settings.clone(), Failed::default());
-        Ok(Self { rocks, segments, reader, path, settings, is_postponed: false, failed })
+        Ok(Self { rocks, segments, reader, path, settings, is_postponed: false, when_moved: None, failed })
+    }
+
+    /// Runs `then` as soon as the logs are in segments, which may be now.
+    pub fn when_in_segments(&mut self, then: impl FnOnce() + Send + 'static) {
+        if self.segments.is_some() { then() } else { self.when_moved = Some(Box::new(then)) }
     }
 
     /// Returns the metrics of the database.
@@ -144,6 +159,9 @@ impl DiskLogStore {
         self.reader.switch_to(segments.reader());
         self.rocks.retire()?;
         self.segments = Some(segments);
+        if let Some(then) = self.when_moved.take() {
+            then();
+        }
         tracing::info!(seconds = begun.elapsed().as_secs_f64(), "the log has moved to segments");
         Ok(())
     }
@@ -160,7 +178,7 @@ impl DiskLogStore {
     /// Copies the logs into new segments, unless that fills the disk.
     fn copy(&self) -> Result<Option<SegmentLog>, LogStoreError> {
         let folder = self.path.join(SEGMENTS);
-        let created = SegmentLog::create(&folder, self.settings.segment_bytes).map_err(Cause::of_log);
+        let created = SegmentLog::create(&folder, &self.settings).map_err(Cause::of_log);
         let copied = created.and_then(|mut segments| {
             migration::copy(&self.rocks.reader(), &mut segments)?;
             // Otherwise damage to the last batch of the copy could pass for a torn write.

@@ -14,7 +14,7 @@ mod tail;
 
 pub(crate) use copy::{DATABASE_PARTS, link_copy};
 pub(crate) use engine::STAGED;
-pub use engine::{EngineSettings, RocksCursor, RocksEngine, RocksView};
+pub use engine::{EngineSettings, MaxScale, RocksCursor, RocksEngine, RocksView};
 pub use levels::{Gauge, Levels};
 pub(crate) use log::{RocksLogReader, RocksLogStore, record as log_record};
-pub use pieces::{MEMTABLES, Pieces};
+pub use pieces::{MEMTABLES, Pieces, WAITING_MEMTABLES};

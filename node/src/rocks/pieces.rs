@@ -4,7 +4,7 @@
 use rocksdb::Options;
 
 /// While this many full memtables wait to be flushed, new writes wait too.
-pub(super) const WAITING_MEMTABLES: usize = 3;
+pub const WAITING_MEMTABLES: usize = 3;
 /// The maximum number of memtables at a time.
 pub const MEMTABLES: usize = WAITING_MEMTABLES + 1;
 /// The youngest level of the data is merged into the next one once it has this many files, or as many bytes as that

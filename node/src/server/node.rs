@@ -314,6 +314,7 @@ fn offline(config: &Config, budget: &Budget) -> Offline {
         },
         log: LogSettings {
             segment_bytes: budget.log_segment(),
+            flush_bytes: (budget.data_memtable as f64 * budget.max_scale().alone) as usize,
             memtable_bytes: budget.log_memtable,
             cache_bytes: budget.log_blocks,
             reserve_bytes: budget.reserve(),
@@ -337,7 +338,7 @@ fn budget(config: &Config, disk: u64) -> Budget {
         from = if config.memory_bytes.is_some() { "the configuration" } else { limit.from },
         block_cache_bytes = budget.block_cache,
         data_memtable_bytes = budget.data_memtable,
-        data_max_scale = budget.max_scale(),
+        data_max_scale = budget.max_scale().alone,
         log_memtable_bytes = budget.log_memtable,
         inbox_bytes = budget.inboxes,
         uncommitted_bytes = budget.uncommitted,

@@ -5,12 +5,12 @@ use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use node::log_store::Upkeep;
+use node::log_store::{LogSettings, Upkeep};
 use raft::{Entry, LogIndex, Payload, RangeId, ReplicaId, Term};
 use store::storage::log_store::{LogBatch, LogItem, LogStore};
 use tempfile::TempDir;
 
-use super::{BUSY, Logs, QUIET, SEGMENT_BYTES, open, read_all, segments};
+use super::{BUSY, Logs, QUIET, SEGMENT_BYTES, open, open_in_segments, read_all, segments};
 use crate::rocks::files::append;
 
 /// Those that wait to be recycled, the slack of the cleaner, and the newest.
@@ -55,18 +55,31 @@ fn a_long_quiet_log_is_not_moved_more_often_than_others_are_written() {
     assert!(written < 2.0, "{written}");
 }
 
-#[test]
-fn a_steady_log_needs_no_new_files() {
+/// Writes a log that is cut by this many entries at a time. Returns the numbers of its segments and of their files.
+fn segments_and_files(cut: u64, flush_bytes: usize) -> (usize, usize) {
     let folder = TempDir::new().unwrap();
-    let mut logs = Logs::create(open(folder.path()).unwrap());
+    let settings = LogSettings { segment_bytes: SEGMENT_BYTES, flush_bytes, ..LogSettings::default() };
+    let mut logs = Logs::create(open_in_segments(folder.path(), &settings).unwrap());
     // They stay open, so that no new file gets the number of a deleted one.
     let mut files = BTreeMap::new();
-    for _ in 0..500 {
-        logs.append(BUSY, 10, 200);
+    for _ in 0..25 * cut / 10 {
+        logs.append(BUSY, 10, cut);
         let newest = File::open(segments(folder.path()).pop().unwrap()).unwrap();
         files.insert(newest.metadata().unwrap().ino(), newest);
     }
-    assert!(newest_number(folder.path()) > 40 && files.len() < 10, "{} files", files.len());
+    (newest_number(folder.path()), files.len())
+}
+
+#[test]
+fn a_steady_log_needs_no_new_files() {
+    let (segments, files) = segments_and_files(200, 0);
+    assert!(segments > 40 && files < 10, "{files} files");
+}
+
+#[test]
+fn the_files_that_a_large_flush_frees_are_all_recycled() {
+    let (segments, files) = segments_and_files(1_000, 13 * SEGMENT_BYTES);
+    assert!(segments > 250 && files < 30, "{files} files for {segments} segments");
 }
 
 fn assert_small(folder: &Path) {

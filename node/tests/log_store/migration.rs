@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
 use std::thread;
 
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
@@ -75,9 +76,11 @@ fn an_interrupted_move_begins_again() {
 
 /// Checks that the logs go on in RocksDB, and that they move at the next start, after `meanwhile`.
 fn assert_postponed(folder: &Path, mut logs: Logs, meanwhile: impl FnOnce()) {
+    let (report, reports) = mpsc::channel();
+    logs.store.when_in_segments(move || report.send(()).unwrap());
     logs.store.upgrade(ClusterVersion::NEWEST, Phase::Running).unwrap();
     logs.append(BUSY, 1, u64::MAX);
-    assert!(logs.is_intact() && !segment_folder(folder).exists());
+    assert!(logs.is_intact() && !segment_folder(folder).exists() && reports.try_recv().is_err());
     meanwhile();
     let expected = logs.expected();
     drop(logs);

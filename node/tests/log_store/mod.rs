@@ -23,7 +23,11 @@ const QUIET: RangeId = RangeId(2);
 
 /// Opens the logs in a folder, and moves them to segments of this size.
 fn open_with(folder: &Path, segment_bytes: usize) -> Result<DiskLogStore, LogStoreError> {
-    let mut store = DiskLogStore::open(folder, &LogSettings { segment_bytes, ..LogSettings::default() })?;
+    open_in_segments(folder, &LogSettings { segment_bytes, ..LogSettings::default() })
+}
+
+fn open_in_segments(folder: &Path, settings: &LogSettings) -> Result<DiskLogStore, LogStoreError> {
+    let mut store = DiskLogStore::open(folder, settings)?;
     store.upgrade(ClusterVersion::NEWEST, Phase::Starting)?;
     Ok(store)
 }

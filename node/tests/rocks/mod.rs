@@ -16,5 +16,5 @@ mod moves;
 mod parallel;
 mod passing;
 mod removals;
-mod small;
+pub(crate) mod small;
 mod staging;

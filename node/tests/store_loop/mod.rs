@@ -2,6 +2,7 @@
 
 mod cluster;
 mod congestion;
+mod growth;
 mod one_node;
 mod prefetch;
 pub(crate) mod rig;

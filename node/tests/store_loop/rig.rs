@@ -23,6 +23,8 @@ use tokio::task::spawn_local;
 
 /// Long enough for all tests here, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(30);
+/// Even the only voter steps down if a sync outlasts this.
+const ALONE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs a test on one thread, as each runtime of a node does.
 pub fn block_on<T>(test: impl Future<Output = T>) -> T {
@@ -63,7 +65,13 @@ pub struct Node {
 impl Node {
     /// Starts a node with faster elections than in production.
     pub fn start(data: &Path, outbound: impl Outbound + 'static) -> Self {
-        Self::launch(data, outbound, InboxLimits::default(), Duration::from_millis(300))
+        Self::launch(
+            data,
+            outbound,
+            InboxLimits::default(),
+            Duration::from_millis(300),
+            EngineSettings::default(),
+        )
     }
 
     /// Starts a node without peers, which does not refuse writes because of a slow sync.
@@ -72,8 +80,11 @@ impl Node {
     }
 
     pub fn alone_with(data: &Path, inbox: InboxLimits) -> Self {
-        // Even the only voter steps down if a sync outlasts this.
-        Self::launch(data, Nowhere, inbox, Duration::from_secs(2))
+        Self::launch(data, Nowhere, inbox, ALONE_TIMEOUT, EngineSettings::default())
+    }
+
+    pub fn alone_on(data: &Path, engine: EngineSettings) -> Self {
+        Self::launch(data, Nowhere, InboxLimits::default(), ALONE_TIMEOUT, engine)
     }
 
     fn launch(
@@ -81,6 +92,7 @@ impl Node {
         outbound: impl Outbound + 'static,
         inbox: InboxLimits,
         election_timeout: Duration,
+        engine: EngineSettings,
     ) -> Self {
         let snapshot_worker = snapshot_worker::Settings {
             tick: Duration::from_millis(20),
@@ -88,7 +100,7 @@ impl Node {
         };
         let (handle, running) = start(Parts {
             data: data.to_owned(),
-            engine: EngineSettings::default(),
+            engine,
             log: LogSettings::default(),
             settings: settings(election_timeout),
             snapshot_worker,

@@ -36,15 +36,16 @@ use self::files::{Folder, Segment, Segments};
 use self::index::Index;
 use self::record::Cursor;
 use self::tail::{PAGE, Tail};
+use super::LogSettings;
 use crate::disk::{Cause, Failed, Mark, create_folder};
 
 pub(super) use reader::SegmentReader;
 
 /// How much of the buffer is kept after a large batch, in bytes.
 const BUFFER: usize = 4 << 20;
-/// Unneeded segments wait to be recycled while they take less than this many full ones. One cut of a busy log frees
-/// almost as many.
-const SPARE_SEGMENTS: u64 = 7;
+/// Unneeded segments wait to be recycled while they take less than this many full ones, or than a flush frees. One
+/// cut of a busy log frees almost as many.
+const SPARE_SEGMENTS: usize = 7;
 /// One write deletes at most this many others.
 const DELETIONS: usize = 8;
 /// The cleaner moves this many bytes in one record while nobody writes.
@@ -76,6 +77,8 @@ impl Shared {
 pub(super) struct SegmentLog {
     folder: Folder,
     segment_bytes: usize,
+    /// The size of the unneeded segments that may wait to be recycled.
+    spare_bytes: u64,
     shared: Shared,
     tail: Tail,
     /// The position up to which records were reported durable.
@@ -88,7 +91,7 @@ pub(super) struct SegmentLog {
 
 impl SegmentLog {
     /// Creates empty logs in a folder that does not exist yet.
-    pub(super) fn create(path: &Path, segment_bytes: usize) -> Result<Self, Cause> {
+    pub(super) fn create(path: &Path, settings: &LogSettings) -> Result<Self, Cause> {
         create_folder(path)?;
         let folder = Folder::new(path);
         let (mark, _) = Mark::open(&folder.mark())?;
@@ -96,19 +99,19 @@ impl SegmentLog {
         mark.sync()?;
         let state = State::default();
         let tail = begin_segment(&folder, Cursor::origin(rand::random()), &state.index, None)?;
-        Self::new(folder, segment_bytes, state, tail, mark)
+        Self::new(folder, settings, state, tail, mark)
     }
 
     /// Opens the logs in a folder, and verifies every record.
-    pub(super) fn open(path: &Path, segment_bytes: usize) -> Result<Self, Cause> {
+    pub(super) fn open(path: &Path, settings: &LogSettings) -> Result<Self, Cause> {
         let folder = Folder::new(path);
         let (state, tail, mark) = recovery::recover(&folder)?;
-        Self::new(folder, segment_bytes, state, tail, mark)
+        Self::new(folder, settings, state, tail, mark)
     }
 
     fn new(
         folder: Folder,
-        segment_bytes: usize,
+        &LogSettings { segment_bytes, flush_bytes, .. }: &LogSettings,
         mut state: State,
         tail: Tail,
         mark: Mark,
@@ -118,7 +121,8 @@ impl SegmentLog {
         let shape = LogShape::new(index.identity(), index.first_voters(), &index.replicas());
         let (shared, cleaner) = (Shared(Arc::new(RwLock::new(state))), Cleaner::default());
         let (buffer, failed) = (Vec::new(), Failed::default());
-        Ok(Self { folder, segment_bytes, shared, tail, mark, shape, cleaner, buffer, failed })
+        let spare_bytes = (SPARE_SEGMENTS * segment_bytes).max(flush_bytes + segment_bytes) as u64;
+        Ok(Self { folder, segment_bytes, spare_bytes, shared, tail, mark, shape, cleaner, buffer, failed })
     }
 
     /// Makes the mark itself durable.
@@ -181,10 +185,9 @@ impl SegmentLog {
 
     /// Deletes some of the segments that are too many to be recycled. Returns whether there may be more.
     fn delete_surplus(&mut self) -> Result<bool, Cause> {
-        let spare_bytes = SPARE_SEGMENTS * self.segment_bytes as u64;
         for _ in 0..DELETIONS {
             // The file is closed without the lock, because that is what frees its blocks.
-            let Some((number, _file)) = self.shared.write().take_unneeded(spare_bytes) else {
+            let Some((number, _file)) = self.shared.write().take_unneeded(self.spare_bytes) else {
                 return Ok(false);
             };
             self.folder.delete(number)?;

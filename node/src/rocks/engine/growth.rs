@@ -4,7 +4,7 @@
 //! young levels of a fixed size, writes would get more expensive with every gigabyte. Large ones from the start would
 //! hold more replaced data than a small database has live data.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use crate::disk::Cause;
 use crate::rocks::database::Database;
@@ -14,24 +14,43 @@ use crate::rocks::tables::LEVELS;
 /// The level below the youngest may be one part in so many of the oldest.
 const LEVEL_PART: f64 = 3.0;
 /// The sizes go back with less free space than this many reserves, so that the levels are small before space is short.
-const FREE_RESERVES: u64 = 2;
+const SHRINK_RESERVES: u64 = 2;
+/// They only grow again with this many. A merge takes less than the difference, and soon returns it.
+const GROW_RESERVES: u64 = 3;
 /// The scale changes in steps of this size, because RocksDB writes its options to a file each time.
 const STEP: f64 = 0.5;
+
+/// How many times their first size the memtables and the young levels may have.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct MaxScale {
+    /// While the log is in RocksDB too, and has memtables of its own.
+    pub beside_log: f64,
+    /// Once it has moved to segments.
+    pub alone: f64,
+}
 
 /// What RocksDB was told about the sizes.
 #[derive(Debug)]
 pub(super) struct Growth {
     pieces: Pieces,
-    max_scale: f64,
+    max_scale: MaxScale,
+    is_alone: AtomicBool,
     reserve: u64,
+    /// Whether the sizes have gone back for lack of space.
+    is_short: AtomicBool,
     /// The bits of the scale.
     scale: AtomicU64,
 }
 
 impl Growth {
     /// Creates the state of a database that was just opened with `pieces`.
-    pub(super) fn new(pieces: Pieces, max_scale: f64, reserve: u64) -> Self {
-        Self { pieces, max_scale, reserve, scale: AtomicU64::new(1.0_f64.to_bits()) }
+    pub(super) fn new(pieces: Pieces, max_scale: MaxScale, reserve: u64) -> Self {
+        let (is_alone, is_short) = Default::default();
+        Self { pieces, max_scale, is_alone, reserve, is_short, scale: AtomicU64::new(1.0_f64.to_bits()) }
+    }
+
+    pub(super) fn inherit_log_memory(&self) {
+        self.is_alone.store(true, Ordering::Relaxed);
     }
 
     /// Returns how many times their first size the memtables and the young levels have.
@@ -54,12 +73,18 @@ impl Growth {
         Ok(())
     }
 
+    /// Notes whether space is short, and returns the scale.
     fn scale_for(&self, oldest_bytes: u64, free: u64) -> f64 {
-        if free / FREE_RESERVES < self.reserve {
+        let reserves = if self.is_short.load(Ordering::Relaxed) { GROW_RESERVES } else { SHRINK_RESERVES };
+        let is_short = free / reserves < self.reserve;
+        self.is_short.store(is_short, Ordering::Relaxed);
+        if is_short {
             return 1.0;
         }
+        let MaxScale { beside_log, alone } = self.max_scale;
+        let most = if self.is_alone.load(Ordering::Relaxed) { alone } else { beside_log };
         let wanted = oldest_bytes as f64 / LEVEL_PART / self.pieces.level() as f64;
-        ((wanted.min(self.max_scale) / STEP).floor() * STEP).max(1.0)
+        ((wanted.min(most) / STEP).floor() * STEP).max(1.0)
     }
 }
 
@@ -77,19 +102,23 @@ mod tests {
     const PIECES: Pieces = Pieces::new(2 * MIB, 2 * MIB);
     /// Smaller than a large value.
     const VALUE: usize = 2 << 10;
+    const MAX: MaxScale = MaxScale { beside_log: 2.6, alone: 4.0 };
 
     #[test]
     fn the_scale_follows_the_oldest_level_up_to_its_limit() {
-        let growth = Growth::new(PIECES, 2.6, 0);
+        let growth = Growth::new(PIECES, MAX, 0);
         let first = LEVEL_PART * PIECES.level() as f64;
         let scales = [0.0, 1.4, 1.6, 2.0, 100.0].map(|times| growth.scale_for((first * times) as u64, 0));
         assert_eq!(scales, [1.0, 1.0, 1.5, 2.0, 2.5]);
+        growth.inherit_log_memory();
+        assert_eq!(growth.scale_for(u64::MAX, 0), 4.0);
     }
 
     #[test]
     fn the_scale_goes_back_before_space_is_short() {
-        let growth = Growth::new(PIECES, 2.0, 100);
-        assert_eq!([200, 199].map(|free| growth.scale_for(u64::MAX, free)), [2.0, 1.0]);
+        let growth = Growth::new(PIECES, MAX, 100);
+        let scales = [200, 199, 200, 299, 300, 200].map(|free| growth.scale_for(u64::MAX, free));
+        assert_eq!(scales, [2.5, 1.0, 1.0, 1.0, 2.5, 2.5]);
     }
 
     /// Returns this many MiB of values that do not compress.
@@ -120,7 +149,7 @@ mod tests {
         let settings = EngineSettings {
             memtable_bytes: PIECES.memtable(),
             table_bytes: PIECES.table(),
-            max_scale: 2.0,
+            max_scale: MAX,
             ..EngineSettings::default()
         };
         let engine = RocksEngine::open(folder.path(), &settings).unwrap();

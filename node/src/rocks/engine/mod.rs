@@ -43,6 +43,7 @@ use super::database::Database;
 use super::levels::Gauge;
 use crate::disk::{Cause, Failed, free_bytes};
 
+pub use growth::MaxScale;
 pub use settings::EngineSettings;
 pub use view::{RocksCursor, RocksView};
 
@@ -92,6 +93,7 @@ impl RocksEngine {
             filtering.set(&mut filtered);
             let mut database = Database::open(path, filtered, settings.pieces())?;
             if settings.is_throttled {
+                // The budget of memory relies on this not growing with the memtables.
                 database.slack_bytes = settings.pieces().last_memtable();
             }
             Self::new(path, settings, options, database, filtering, ingest::has_hard_links)
@@ -141,6 +143,11 @@ impl RocksEngine {
     #[must_use]
     pub fn has_hard_links(&self) -> bool {
         self.shared.has_hard_links
+    }
+
+    /// Lets the memtables grow to [`MaxScale::alone`]. The log must not have any of its own from now on.
+    pub fn inherit_log_memory(&self) {
+        self.shared.growth.inherit_log_memory();
     }
 
     /// Returns the metrics of the database.

@@ -6,6 +6,7 @@ use rocksdb::{
 };
 use store::storage::key::filter_prefix;
 
+use super::growth::MaxScale;
 use super::pacing;
 use super::removals::Removals;
 use crate::disk::Cause;
@@ -32,8 +33,8 @@ pub struct EngineSettings {
     pub table_bytes: usize,
     /// If less free space than this is left, the space of removed values is reclaimed at once.
     pub reserve_bytes: u64,
-    /// In a large database, memtables and the young levels grow to this many times their size.
-    pub max_scale: f64,
+    /// How far memtables and the young levels grow in a large database.
+    pub max_scale: MaxScale,
     /// Whether the writer slows down by itself while compactions or flushes are behind. It then never has to wait for
     /// compactions, and for flushes only if its writes in progress fill the last memtable.
     pub is_throttled: bool,
@@ -46,7 +47,7 @@ impl Default for EngineSettings {
             cache_bytes: 128 << 20,
             table_bytes: 64 << 20,
             reserve_bytes: 0,
-            max_scale: 1.0,
+            max_scale: MaxScale { beside_log: 1.0, alone: 1.0 },
             is_throttled: false,
         }
     }
