@@ -8,8 +8,8 @@ use std::path::PathBuf;
 /// Also tells librocksdb-sys where the headers are, if they are not its own. The memtable needs two private ones too, so
 /// this must be the folder `include` of RocksDB's sources.
 const INCLUDE: &str = "ROCKSDB_INCLUDE_DIR";
-/// The folder of the headers that the extensions share.
-const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/include");
+/// The headers that the extensions share. A build script runs in the folder of its own crate.
+const SHARED: &str = "../rocksdb-build/include";
 
 /// Compiles and links `source` for the calling build script.
 ///
