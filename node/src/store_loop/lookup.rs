@@ -58,12 +58,11 @@ impl<'a> Reads<'a> {
 }
 
 impl Lookup {
-    /// Reads the data, which leaves them in the cache.
+    /// Reads the data, which leaves them in the cache. The engine may also keep the result for a key.
     pub(super) fn read(&self, engine: &impl Engine) -> Result<(), EngineError> {
-        let seek = |version| engine.seek_version(version, |_, _| ()).map(drop);
         match self {
-            Self::Key(key) => seek(version(key, Timestamp::MAX)),
-            Self::EtcdKey(key) => seek(index(&version(key, Timestamp::MAX))),
+            Self::Key(key) => engine.prefetch_version(version(key, Timestamp::MAX)),
+            Self::EtcdKey(key) => engine.prefetch_version(index(&version(key, Timestamp::MAX))),
             Self::Scan(scan) => read_scan(scan, &engine.view()),
         }
     }

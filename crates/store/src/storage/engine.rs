@@ -167,6 +167,15 @@ pub trait Engine: Clone {
         self.view().seek_version(version, found)
     }
 
+    /// Prepares for a call of `seek_version` with this version, or with an older one of the same user key, so that it
+    /// returns quickly. Any thread may call this.
+    ///
+    /// # Errors
+    /// That call will meet the same error.
+    fn prefetch_version(&self, version: Vec<u8>) -> Result<(), EngineError> {
+        self.seek_version(version, |_, _| ()).map(drop)
+    }
+
     /// Makes everything written so far durable.
     ///
     /// # Errors

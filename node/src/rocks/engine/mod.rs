@@ -9,6 +9,7 @@ mod growth;
 mod ingest;
 mod pacing;
 mod partitioning;
+mod prefetched;
 mod recent;
 mod references;
 mod removals;
@@ -193,6 +194,12 @@ impl Shared {
         self.recent.view(|| RocksView::new(Arc::clone(&self.database)))
     }
 
+    /// Returns a view that has all changes to the user key of this version.
+    fn view_of(&self, version: &[u8]) -> Result<RocksView, EngineError> {
+        self.buffer.drain_for(filter_prefix(version), |changes| self.write_through(changes))?;
+        Ok(self.undrained_view())
+    }
+
     fn flush(&self) -> Result<(), Cause> {
         let Database { db, .. } = &*self.database;
         // Changes that are written in the meantime may or may not be durable.
@@ -250,10 +257,11 @@ impl Engine for RocksEngine {
         version: Vec<u8>,
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
-        self.shared
-            .buffer
-            .drain_for(filter_prefix(&version), |changes| self.shared.write_through(changes))?;
-        self.shared.undrained_view().seek_version(version, found)
+        self.shared.view_of(&version)?.seek_version(version, found)
+    }
+
+    fn prefetch_version(&self, version: Vec<u8>) -> Result<(), EngineError> {
+        self.shared.view_of(&version)?.prefetch_version(&version)
     }
 
     fn flush(&self) -> Result<(), EngineError> {

@@ -7,6 +7,7 @@ use rocksdb::{DBRawIterator, ReadOptions, ReadTier, Snapshot};
 use self_cell::self_cell;
 use store::storage::engine::{Cursor, EngineError, Span, View};
 
+use super::prefetched::{Prefetched, Seek};
 use crate::disk::Cause;
 use crate::rocks::database::Database;
 
@@ -16,9 +17,15 @@ use crate::rocks::database::Database;
 pub struct RocksView {
     pinned: Arc<Pinned>,
     /// `None` in a view that is read in passing. Its cursors do not fill the cache, and it may last for long.
-    seekers: Option<Arc<Seekers>>,
+    reused: Option<Arc<Reused>>,
     /// Why the view lacks a write. All reads fail with this, instead of returning outdated values.
     failure: Option<Arc<EngineError>>,
+}
+
+/// What one read of a view leaves for the next.
+struct Reused {
+    seekers: Seekers,
+    prefetched: Prefetched,
 }
 
 /// The seekers that have sought a version, and can do so again.
@@ -48,7 +55,18 @@ impl RocksView {
     pub(super) fn new(database: Arc<Database>) -> Self {
         let pinned = Arc::new(Pinned::new(database, |database| database.db.snapshot()));
         let seekers = Seekers::new(Arc::clone(&pinned), |_| Idle::default());
-        Self { pinned, seekers: Some(Arc::new(seekers)), failure: None }
+        let reused = Reused { seekers, prefetched: Prefetched::default() };
+        Self { pinned, reused: Some(Arc::new(reused)), failure: None }
+    }
+
+    /// Implements [`Engine::prefetch_version`](store::storage::engine::Engine::prefetch_version).
+    pub(super) fn prefetch_version(&self, version: &[u8]) -> Result<(), EngineError> {
+        let Some(reused) = &self.reused else { return Ok(()) };
+        let found = reused.seekers.seek(version, |key, value| Seek::new(version, Some((key, value))))?;
+        if let Some(seek) = found.unwrap_or_else(|| Seek::new(version, None)) {
+            reused.prefetched.keep(seek);
+        }
+        Ok(())
     }
 
     /// Makes all reads fail, because the view lacks a write.
@@ -58,6 +76,24 @@ impl RocksView {
 
     fn check(&self) -> Result<(), EngineError> {
         self.failure.as_deref().map_or(Ok(()), |error| Err(error.clone()))
+    }
+}
+
+impl Seekers {
+    /// Calls [`Seeker::seek`] of an idle seeker, or of a new one.
+    fn seek<T>(
+        &self,
+        version: &[u8],
+        found: impl FnOnce(&[u8], &[u8]) -> T,
+    ) -> Result<Option<T>, EngineError> {
+        self.with_dependent(|pinned, idle| {
+            let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let reused = idle().pop();
+            let mut seeker = reused.unwrap_or_else(|| Seeker::new(pinned));
+            let found = seeker.seek(version, found)?;
+            idle().push(seeker);
+            Ok(found)
+        })
     }
 }
 
@@ -115,7 +151,7 @@ impl View for RocksView {
     type Cursor<'a> = RocksCursor<'a>;
 
     fn in_passing(self) -> Self {
-        Self { seekers: None, ..self }
+        Self { reused: None, ..self }
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -131,17 +167,13 @@ impl View for RocksView {
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
         self.check()?;
-        let Some(seekers) = &self.seekers else {
+        let Some(reused) = &self.reused else {
             return Seeker::new(&self.pinned).seek(&version, found);
         };
-        seekers.with_dependent(|pinned, idle| {
-            let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let reused = idle().pop();
-            let mut seeker = reused.unwrap_or_else(|| Seeker::new(pinned));
-            let found = seeker.seek(&version, found)?;
-            idle().push(seeker);
-            Ok(found)
-        })
+        match reused.prefetched.take(&version) {
+            Some(seek) => Ok(seek.found.map(|(key, value)| found(&key, &value))),
+            None => reused.seekers.seek(&version, found),
+        }
     }
 
     fn cursor(&self, span: &Span) -> RocksCursor<'_> {
@@ -150,7 +182,7 @@ impl View for RocksView {
             let mut options = read_options();
             options.set_total_order_seek(true);
             // Reads of single keys always fill the cache, or each of them could read a whole filter again.
-            options.fill_cache(self.seekers.is_some());
+            options.fill_cache(self.reused.is_some());
             options.set_iterate_lower_bound(&span.start[..]);
             options.set_iterate_upper_bound(&span.end[..]);
             self.pinned.borrow_dependent().raw_iterator_opt(options)
@@ -207,5 +239,34 @@ impl Cursor for RocksCursor<'_> {
 
     fn entry(&self) -> Option<(&[u8], &[u8])> {
         self.within.as_ref()?.item()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store::storage::engine::{Batch, Engine};
+    use store::storage::key::version;
+    use store::types::Timestamp;
+    use tempfile::TempDir;
+
+    use crate::rocks::{EngineSettings, RocksEngine};
+
+    #[test]
+    fn a_key_is_not_sought_again_after_its_prefetch() {
+        let (folder, mut batch) = (TempDir::new().unwrap(), Batch::default());
+        let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).unwrap();
+        batch.put(version(b"small", Timestamp(5)), "value");
+        batch.put(version(b"large", Timestamp(5)), vec![7; 64 << 10]);
+        engine.write(batch).unwrap();
+        let reused = engine.view().reused.unwrap();
+        let take_seeker = || reused.seekers.with_dependent(|_, idle| idle.lock().unwrap().pop().is_some());
+        let is_sought_again = |(key, at): (&str, u64)| {
+            engine.prefetch_version(version(key.as_bytes(), Timestamp::MAX)).unwrap();
+            assert!(take_seeker());
+            engine.seek_version(version(key.as_bytes(), Timestamp(at)), |_, _| ()).unwrap();
+            take_seeker()
+        };
+        assert_eq!([("small", 9), ("small", 5), ("absent", 9)].map(is_sought_again), [false; 3]);
+        assert_eq!([("small", 4), ("large", 9)].map(is_sought_again), [true; 2]);
     }
 }
