@@ -142,9 +142,21 @@ impl Database {
     fn are_memtables_full(&self) -> Result<bool, Cause> {
         Ok(match self.waiting_memtables()?.checked_sub(WAITING_MEMTABLES as u64) {
             None => false,
-            Some(0) => self.property("rocksdb.cur-size-active-mem-table")? >= self.slack_bytes as u64,
+            Some(0) => self.memtable_bytes()? >= self.slack_bytes as u64,
             Some(1..) => true,
         })
+    }
+
+    /// Returns a sequence number that no snapshot is older than, now or later.
+    pub(super) fn oldest_snapshot(&self) -> Result<u64, Cause> {
+        let latest = self.db.latest_sequence_number();
+        let oldest = self.property("rocksdb.oldest-snapshot-sequence")?;
+        Ok(if oldest == 0 { latest } else { oldest })
+    }
+
+    /// Returns the size of the memtable that is being written.
+    pub(super) fn memtable_bytes(&self) -> Result<u64, Cause> {
+        self.property("rocksdb.cur-size-active-mem-table")
     }
 
     /// Returns how many memtables wait to be flushed.

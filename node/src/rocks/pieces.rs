@@ -8,8 +8,7 @@ pub const WAITING_MEMTABLES: usize = 3;
 /// The maximum number of memtables at a time.
 pub const MEMTABLES: usize = WAITING_MEMTABLES + 1;
 /// The youngest level of the data is merged into the next one once it has this many files, or as many bytes as that
-/// level. Each merge rewrites all of that level, so it should not begin sooner. Many files are small, because the store
-/// also flushes memtables that are not full. Gets skip them by their filters.
+/// level. Each merge rewrites all of that level, so it should not begin sooner. Gets skip the files by their filters.
 pub(super) const MERGED_FILES: u64 = 12;
 /// How many more files the youngest level takes before writers are slowed down.
 pub(super) const SPARE_FILES: u64 = CONGESTED_FILES.0 - MERGED_FILES;

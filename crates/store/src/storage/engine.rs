@@ -185,6 +185,10 @@ pub trait Engine: Clone {
     /// Returns how many times the usual amount should be written between two flushes. It is at least 1.
     fn flush_scale(&self) -> f64;
 
+    /// Returns whether the engine is about to flush by itself. The store's counts would not start again, so its own flush
+    /// would soon follow and write a tiny file.
+    fn wants_flush(&self) -> bool;
+
     /// Reclaims the space of removed data where possible. Call this about once a second, in parallel with everything
     /// else.
     ///

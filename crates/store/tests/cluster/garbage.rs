@@ -8,6 +8,7 @@ use store::command::request::{Consistency, Operation, Request, RequestError, Wri
 use store::range::gc::flushed_threshold;
 use store::replica::Settings;
 use store::storage::engine::Engine;
+use store::storage::memory::MemoryEngine;
 use store::types::FIRST_RANGE;
 
 use crate::cluster::check::Versions;
@@ -164,18 +165,26 @@ fn removals_keep_the_pace_of_the_writers() {
     assert!(mean > 0.9 && ratios.iter().all(|ratio| *ratio < 1.6), "{ratios:?}");
 }
 
+/// Returns how many batches are not durable at most, if every tenth entry is usually flushed.
+fn most_unflushed(adjust: impl FnOnce(&MemoryEngine)) -> Option<usize> {
+    let mut world = one_node(24, |settings| settings.flush_entries = 10);
+    adjust(&world.nodes[0].engine);
+    let after_a_put = |_| {
+        world.done(put("key", "value"));
+        world.nodes[0].engine.unflushed()
+    };
+    (0..100).map(after_a_put).skip(50).max()
+}
+
 #[test]
 fn an_engine_that_has_grown_is_flushed_less_often() {
-    let most_unflushed = |scale| {
-        let mut world = one_node(24, |settings| settings.flush_entries = 10);
-        world.nodes[0].engine.set_flush_scale(scale);
-        let after_a_put = |_| {
-            world.done(put("key", "value"));
-            world.nodes[0].engine.unflushed()
-        };
-        (0..100).map(after_a_put).skip(50).max()
-    };
-    assert_eq!([1.0, 2.5].map(most_unflushed), [Some(9), Some(24)]);
+    let unflushed = [1.0, 2.5].map(|scale| most_unflushed(|engine| engine.set_flush_scale(scale)));
+    assert_eq!(unflushed, [Some(9), Some(24)]);
+}
+
+#[test]
+fn an_engine_is_flushed_when_it_wants_to_be() {
+    assert_eq!(most_unflushed(|engine| engine.set_capacity(7)), Some(6));
 }
 
 /// Each flush of removals makes RocksDB rewrite much of a level.

@@ -37,10 +37,8 @@ impl Filtering {
 
     /// Must be called about once a second.
     pub(super) fn look(&self, database: &Database, pieces: Pieces) -> Result<(), Cause> {
-        // A filter ignores snapshots. Any that are taken from now on are at least as new as this.
-        let latest = database.db.latest_sequence_number();
-        let oldest = database.property("rocksdb.oldest-snapshot-sequence")?;
-        self.collector.advance(if oldest == 0 { latest } else { oldest });
+        // A filter ignores snapshots.
+        self.collector.advance(database.oldest_snapshot()?);
         // One compaction may meet all large values, and the others wait for it.
         let most = (database.tables()?.bytes() / LARGE_PART).min(pieces.compaction() as u64);
         self.is_on.store(database.property("rocksdb.live-blob-file-size")? <= most, Ordering::Relaxed);

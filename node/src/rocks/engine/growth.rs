@@ -19,6 +19,10 @@ const SHRINK_RESERVES: u64 = 2;
 const GROW_RESERVES: u64 = 3;
 /// The scale changes in steps of this size, because RocksDB writes its options to a file each time.
 const STEP: f64 = 0.5;
+/// A memtable is nearly full with one part in so many left. That takes the writes until the store's flush begins.
+const MARGIN_PART: u64 = 8;
+/// With a margin of fewer bytes, RocksDB would often flush first anyway.
+const LEAST_MARGIN: u64 = 2 << 20;
 
 /// How many times their first size the memtables and the young levels may have.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -58,6 +62,13 @@ impl Growth {
         f64::from_bits(self.scale.load(Ordering::Relaxed))
     }
 
+    /// Returns whether the store should flush a memtable with this many bytes, before RocksDB does.
+    pub(super) fn is_nearly_full(&self, memtable_bytes: u64) -> bool {
+        let size = (self.pieces.memtable() as f64 * self.scale()) as u64;
+        let margin = size / MARGIN_PART;
+        margin >= LEAST_MARGIN && memtable_bytes >= size - margin
+    }
+
     /// Adapts the sizes to the database. Must be called by a single thread.
     pub(super) fn look(&self, database: &Database, free: u64) -> Result<(), Cause> {
         let scale = self.scale_for(database.tables()?.level_bytes(LEVELS - 1), free);
@@ -92,7 +103,7 @@ impl Growth {
 mod tests {
     use bytes::Bytes;
     use rand::Rng;
-    use store::storage::engine::{Engine, Span};
+    use store::storage::engine::{Batch, Engine, Span};
     use tempfile::TempDir;
 
     use super::*;
@@ -137,10 +148,37 @@ mod tests {
             for (key, value) in entries(3) {
                 database.db.put_opt(key, value, &engine.shared.unlogged).unwrap();
             }
-            memtable_bytes = database.property("rocksdb.cur-size-active-mem-table").unwrap();
+            memtable_bytes = database.memtable_bytes().unwrap();
             engine.flush().unwrap();
         }
         (memtable_bytes >= 3 * MIB as u64, database.property("rocksdb.compaction-pending").unwrap() > 0)
+    }
+
+    #[test]
+    fn only_large_memtables_count_as_nearly_full() {
+        let growth = Growth::new(Pieces::new(8 * MIB, 8 * MIB), MAX, 0);
+        let least_mibs = |scale: f64| {
+            growth.scale.store(scale.to_bits(), Ordering::Relaxed);
+            (0..100).find(|mibs| growth.is_nearly_full(mibs << 20))
+        };
+        assert_eq!([1.0, 2.0, 4.0].map(least_mibs), [None, Some(14), Some(28)]);
+    }
+
+    #[test]
+    fn the_engine_wants_a_flush_before_rocksdb_begins_one() {
+        let folder = TempDir::new().unwrap();
+        let settings = EngineSettings { memtable_bytes: 16 * MIB, ..EngineSettings::default() };
+        let engine = RocksEngine::open(folder.path(), &settings).unwrap();
+        for (key, value) in entries(16).take_while(|_| !engine.wants_flush()) {
+            let mut batch = Batch::default();
+            batch.put(key.to_vec(), value);
+            engine.write(batch).unwrap();
+        }
+        assert!(engine.wants_flush());
+        engine.flush().unwrap();
+        let tables = engine.shared.database.tables().unwrap();
+        assert_eq!((engine.gauge().levels().youngest_files, engine.wants_flush()), (1, false));
+        assert!(tables.bytes() > 10 << 20, "{}", tables.bytes());
     }
 
     #[test]

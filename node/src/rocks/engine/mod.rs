@@ -19,7 +19,7 @@ mod view;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -80,6 +80,8 @@ struct Shared {
     partitioning: Partitioning,
     buffer: Buffer,
     recent: Recent,
+    /// Whether the memtable was nearly full after the last write, and has not been flushed since.
+    wants_flush: AtomicBool,
     failed: Failed<EngineError>,
 }
 
@@ -135,6 +137,7 @@ impl RocksEngine {
             partitioning: Partitioning::new(settings.cache_bytes),
             buffer: Buffer::default(),
             recent: Recent::default(),
+            wants_flush: AtomicBool::new(false),
             failed: Failed::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -186,7 +189,12 @@ impl Shared {
     }
 
     fn write_through(&self, changes: WriteBatch) -> Result<(), EngineError> {
-        self.change("write", |_| self.database.write(changes, &self.unlogged))
+        self.change("write", |_| {
+            self.database.write(changes, &self.unlogged)?;
+            let is_nearly_full = self.growth.is_nearly_full(self.database.memtable_bytes()?);
+            self.wants_flush.store(is_nearly_full, Ordering::Relaxed);
+            Ok(())
+        })
     }
 
     /// Returns a view of the database, without what is in the buffer.
@@ -207,6 +215,7 @@ impl Shared {
         let mut wait = FlushOptions::default();
         wait.set_wait(true);
         db.flush_opt(&wait)?;
+        self.wants_flush.store(false, Ordering::Relaxed);
         self.database.mark(sequence)
     }
 
@@ -270,6 +279,10 @@ impl Engine for RocksEngine {
 
     fn flush_scale(&self) -> f64 {
         self.shared.growth.scale()
+    }
+
+    fn wants_flush(&self) -> bool {
+        self.shared.wants_flush.load(Ordering::Relaxed)
     }
 
     fn keep_up(&self) -> Result<(), EngineError> {

@@ -144,6 +144,10 @@ impl Engine for Broken {
         self.inner.flush_scale()
     }
 
+    fn wants_flush(&self) -> bool {
+        self.inner.wants_flush()
+    }
+
     fn read_persisted(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         match self.bug {
             Bug::PersistedIsCurrent => self.inner.view().get(key),

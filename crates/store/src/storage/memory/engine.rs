@@ -35,6 +35,8 @@ struct Shared {
     /// Bytes that estimates add for each of these keys.
     overestimated: Vec<(Vec<u8>, u64)>,
     flush_scale: Option<f64>,
+    /// The engine wants a flush at this many pending batches.
+    capacity: Option<usize>,
     /// Shared with the staging areas, which are on the same disk.
     faults: Arc<Mutex<Faults>>,
 }
@@ -95,6 +97,7 @@ impl MemoryEngine {
             stagings: stagings.collect(),
             overestimated: shared.overestimated.clone(),
             flush_scale: shared.flush_scale,
+            capacity: shared.capacity,
             faults: Arc::clone(faults),
         };
         Self { shared: Arc::new(Mutex::new(copy)) }
@@ -125,6 +128,11 @@ impl MemoryEngine {
     /// Sets what [`Engine::flush_scale`] returns, as if the database had grown.
     pub fn set_flush_scale(&self, scale: f64) {
         lock(&self.shared).flush_scale = Some(scale);
+    }
+
+    /// Makes the engine [want a flush](Engine::wants_flush) while this many batches are not durable.
+    pub fn set_capacity(&self, batches: usize) {
+        lock(&self.shared).capacity = Some(batches);
     }
 
     /// Damages a durable value. From now on, reading it is an error, even after a crash. Existing views are
@@ -234,6 +242,11 @@ impl Engine for MemoryEngine {
 
     fn flush_scale(&self) -> f64 {
         lock(&self.shared).flush_scale.unwrap_or(1.0)
+    }
+
+    fn wants_flush(&self) -> bool {
+        let shared = lock(&self.shared);
+        shared.capacity.is_some_and(|capacity| shared.pending.len() >= capacity)
     }
 
     fn set_gc_threshold(&self, span: Span, threshold: Timestamp) -> Result<(), EngineError> {

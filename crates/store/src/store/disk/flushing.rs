@@ -64,6 +64,11 @@ impl Flushing {
         self.is_urgent = true;
     }
 
+    /// Like [`Flushing::hurry`], but does nothing while a flush is running.
+    pub(super) fn hurry_unless_under_way(&mut self) {
+        self.is_urgent |= !self.under_way;
+    }
+
     /// Returns whether a flush should begin: either because enough was applied, or because anything was applied and
     /// the last flush is long ago. The latter lets deletions free space even when nothing else is written.
     /// `scale` multiplies what counts as enough, and `is_short` means that the disk is short of space.
@@ -115,6 +120,17 @@ mod tests {
         assert!(!flushing.is_due(at(1), &settings, 1.0, false), "a flush is still running");
         flushing.done();
         assert!(flushing.is_due(at(1), &settings, 1.0, false));
+    }
+
+    #[test]
+    fn a_full_memtable_is_flushed_once() {
+        let (settings, mut flushing) = (Settings::default(), Flushing::new(at(0)));
+        flushing.hurry_unless_under_way();
+        assert!(flushing.is_due(at(1), &settings, 1.0, false));
+        // The engine wants a flush until this one has begun.
+        flushing.hurry_unless_under_way();
+        flushing.done();
+        assert!(!flushing.is_due(at(1), &settings, 1.0, false));
     }
 
     #[test]

@@ -81,6 +81,9 @@ impl<L, E> Disk<L, E> {
     where
         E: Engine,
     {
+        if self.engine.wants_flush() {
+            self.flushing.hurry_unless_under_way();
+        }
         self.flushing.is_due(now, settings, self.engine.flush_scale(), is_short)
     }
 
