@@ -73,7 +73,7 @@ impl EarlyCompactions {
         let value_bytes = (tables.bytes() + large) / tables.values().max(1);
         let rules =
             Rules { pieces: self.pieces, is_idle, is_short: is_short(free, self.reserve), value_bytes };
-        state.thread = rules.choose(&tables).and_then(|table| self.start(table));
+        state.thread = rules.choose(&tables).and_then(|table| self.start(table, is_idle));
         Ok(())
     }
 
@@ -85,12 +85,18 @@ impl EarlyCompactions {
 
     /// Compacts `table`, and then the one with its first key in each older level. A span would let RocksDB take more
     /// tables at once than the reserve allows. A failure stops the database, like that of any compaction.
-    fn start(&self, table: &Table) -> Option<JoinHandle<Instant>> {
+    fn start(&self, table: &Table, is_idle: bool) -> Option<JoinHandle<Instant>> {
         let (database, key) = (Arc::clone(&self.database), table.first.clone());
         let compact = move || {
             // RocksDB's own compactions wait meanwhile, because they would need space too.
             let (begun, options) = (Instant::now(), compact_options(true));
-            pacing::at_full_speed(|| database.db.compact_range_opt(Some(&key), Some(&key), &options));
+            let compact = || database.db.compact_range_opt(Some(&key), Some(&key), &options);
+            if is_idle {
+                // One follows another without a pause, so these keep the pace that spares readers.
+                compact();
+                return Instant::now();
+            }
+            pacing::at_full_speed(compact);
             Instant::now() + PAUSE * begun.elapsed()
         };
         let thread = thread::Builder::new().name("compaction".into()).spawn(compact);

@@ -172,15 +172,23 @@ impl RocksEngine {
 }
 
 impl Shared {
-    /// Changes the database. After a failure, all further changes are refused.
+    /// Changes the database. Reads share no view meanwhile.
     fn change<T>(
         &self,
         action: &'static str,
         change: impl FnOnce(&Self) -> Result<T, Cause>,
     ) -> Result<T, EngineError> {
+        self.attempt(action, |_| self.recent.during(|| change(self)))
+    }
+
+    /// Runs something that writes to the database. After a failure, all further attempts are refused.
+    fn attempt<T>(
+        &self,
+        action: &'static str,
+        work: impl FnOnce(&Self) -> Result<T, Cause>,
+    ) -> Result<T, EngineError> {
         self.failed.check()?;
-        let changed = self.recent.during(|| change(self));
-        self.failed.keep(changed.map_err(|cause| cause.of_engine(action)))
+        self.failed.keep(work(self).map_err(|cause| cause.of_engine(action)))
     }
 
     /// Writes what is in the buffer to the database.
@@ -274,7 +282,11 @@ impl Engine for RocksEngine {
     }
 
     fn flush(&self) -> Result<(), EngineError> {
-        self.change("flush", Shared::flush)
+        self.shared.drain()?;
+        // A flush takes long and changes no data, so reads go on sharing a view meanwhile.
+        let flushed = self.shared.attempt("flush", Shared::flush);
+        self.shared.recent.forget();
+        flushed
     }
 
     fn flush_scale(&self) -> f64 {
@@ -293,7 +305,13 @@ impl Engine for RocksEngine {
             shared.growth.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;
             let now = Instant::now();
-            shared.pacing.look(&shared.database, now, free, shared.growth.scale())?;
+            shared.pacing.look(
+                &shared.database,
+                now,
+                free,
+                shared.growth.scale(),
+                shared.recent.take_reads(),
+            )?;
             shared.early.look(now, free)
         })
     }

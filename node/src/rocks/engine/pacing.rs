@@ -1,4 +1,4 @@
-//! Spreads compactions out while clients write. RocksDB runs them in long bursts at full speed, which leave writers
+//! Spreads compactions out while clients are busy. RocksDB runs them in long bursts at full speed, which leave clients
 //! little of the disk and the CPU.
 //!
 //! RocksDB's rate limiter does not help: its rate cannot be changed later, and it also holds back flushes, which the
@@ -30,8 +30,9 @@ const BACKLOG_FILES: u64 = MERGED_FILES + SPARE_FILES / 2;
 /// A database below this size, in tables, is compacted at full speed. Pauses keep about four tables of replaced data on
 /// the disk, which should stay a small part of it.
 const SMALL_TABLES: u64 = 40;
-/// With fewer changes than this since the last look, there are no writers to pause for.
-const BUSY_CHANGES: u64 = 100;
+/// With fewer changes and reads than this since the last look, there are no clients to pause for. Those of sweeps and
+/// snapshots count too.
+const BUSY_OPERATIONS: u64 = 100;
 /// How long a share is valid. The next look can be late, because its thread also waits for flushes.
 const VALID: Duration = Duration::from_secs(3);
 
@@ -102,13 +103,21 @@ impl Pacing {
         Self { pieces, reserve, sequence: AtomicU64::new(database.db.latest_sequence_number()) }
     }
 
-    /// Must be called about once a second.
-    pub(super) fn look(&self, database: &Database, now: Instant, free: u64, scale: f64) -> Result<(), Cause> {
+    /// Must be called about once a second, with the number of `reads` since the last call.
+    pub(super) fn look(
+        &self,
+        database: &Database,
+        now: Instant,
+        free: u64,
+        scale: f64,
+        reads: u64,
+    ) -> Result<(), Cause> {
         let (tables, table_bytes) = (database.tables()?, self.pieces.table() as u64);
         let spare = free.saturating_sub(needed_bytes(self.pieces, &tables));
         let sequence = database.db.latest_sequence_number();
         let load = Load {
             changes: sequence.saturating_sub(self.sequence.swap(sequence, Ordering::Relaxed)),
+            reads,
             youngest_files: database.property("rocksdb.num-files-at-level0")?,
             backlog_tables: database.property("rocksdb.estimate-pending-compaction-bytes")? / table_bytes,
             scale,
@@ -124,6 +133,7 @@ impl Pacing {
 #[derive(Clone, Copy)]
 struct Load {
     changes: u64,
+    reads: u64,
     youngest_files: u64,
     backlog_tables: u64,
     /// How far the young levels have [grown](super::growth). Their usual backlog grows with them.
@@ -136,7 +146,7 @@ struct Load {
 impl Load {
     /// The share grows with the backlog, so it settles where compactions just keep up.
     fn share(self) -> f64 {
-        if self.is_short || self.size_tables < SMALL_TABLES || self.changes < BUSY_CHANGES {
+        if self.is_short || self.size_tables < SMALL_TABLES || self.changes + self.reads < BUSY_OPERATIONS {
             return 1.0;
         }
         let youngest =
@@ -151,16 +161,18 @@ mod tests {
     use std::sync::mpsc;
 
     use rocksdb::WriteBatch;
+    use store::storage::engine::{Engine, Span};
     use store::storage::key::version;
     use store::types::Timestamp;
     use tempfile::TempDir;
 
     use super::*;
-    use crate::rocks::EngineSettings;
     use crate::rocks::pieces::congestion_percent;
+    use crate::rocks::{EngineSettings, RocksEngine};
 
     const BUSY: Load = Load {
         changes: 10_000,
+        reads: 0,
         youngest_files: 0,
         backlog_tables: 0,
         scale: 1.0,
@@ -176,9 +188,30 @@ mod tests {
     }
 
     #[test]
-    fn compactions_do_not_pause_if_that_helps_no_writer() {
+    fn compactions_do_not_pause_if_that_helps_no_client() {
         let youngest_files = (0..).find(|files| congestion_percent(files + 1) > 0).unwrap();
         assert_eq!([Load { youngest_files, ..BUSY }, Load { changes: 5, ..BUSY }].map(Load::share), [1.0; 2]);
+    }
+
+    #[test]
+    fn compactions_pause_for_readers_too() {
+        let folder = TempDir::new().unwrap();
+        let settings =
+            EngineSettings { memtable_bytes: 2 << 20, table_bytes: 2 << 20, ..EngineSettings::default() };
+        let engine = RocksEngine::open(folder.path(), &settings).unwrap();
+        let mut value = vec![0; 3 << 10];
+        let mut entries = (0..SMALL_TABLES << 10).map(|key| {
+            rand::fill(&mut value[..]);
+            Ok((key.to_be_bytes().to_vec().into(), value.clone().into()))
+        });
+        engine.ingest(&[Span { start: vec![0], end: vec![1] }], &mut entries).unwrap();
+        engine.keep_up().unwrap();
+        let share_after = |reads| {
+            (0..reads).for_each(|_| drop(engine.view()));
+            engine.keep_up().unwrap();
+            Pace::lock().share.unwrap().0
+        };
+        assert_eq!([BUSY_OPERATIONS, 5].map(share_after), [LEAST_SHARE, 1.0]);
     }
 
     #[test]
