@@ -1,5 +1,6 @@
 //! State machine data in a RocksDB database without a write-ahead log.
 
+mod bottommost;
 mod buffer;
 mod early;
 mod estimate;
@@ -32,10 +33,11 @@ use store::storage::garbage::Dropped;
 use store::storage::key::filter_prefix;
 use store::types::Timestamp;
 
+use self::bottommost::Bottommost;
 use self::buffer::Buffer;
 use self::early::EarlyCompactions;
 use self::filter::Filtering;
-use self::garbage::Collection;
+use self::garbage::{Collection, is_short};
 use self::growth::Growth;
 use self::pacing::Pacing;
 use self::partitioning::Partitioning;
@@ -72,6 +74,7 @@ struct Shared {
     staged: PathBuf,
     /// Whether that file system has hard links.
     has_hard_links: bool,
+    bottommost: Bottommost,
     collection: Collection,
     early: EarlyCompactions,
     filtering: Filtering,
@@ -121,6 +124,7 @@ impl RocksEngine {
         unlogged.disable_wal(true);
         let database = Arc::new(database);
         let shared = Shared {
+            bottommost: Bottommost::new(&database),
             early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
             filtering,
             growth: Growth::new(settings.pieces(), settings.max_scale, settings.reserve_bytes),
@@ -305,6 +309,7 @@ impl Engine for RocksEngine {
             shared.growth.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;
             let now = Instant::now();
+            shared.bottommost.look(&shared.database, now, is_short(free, shared.settings.reserve_bytes))?;
             shared.pacing.look(
                 &shared.database,
                 now,
@@ -349,11 +354,12 @@ impl Engine for RocksEngine {
         drop(view);
         self.change("remove a span", |shared| {
             shared.database.write(changes, &shared.unlogged)?;
+            shared.bottommost.removed(&shared.database);
             shared.flush()?;
             // Otherwise all files ingested there would go into the youngest level, above the removal, and writes are
             // refused when that level has too many files.
             shared.compact(&used)?;
-            // By now, no compaction can report old data any more.
+            // No compaction reports old data any more, unless a view has kept them: see `Bottommost::removed`.
             shared.filtering.collector.forget(spans);
             Ok(())
         })
