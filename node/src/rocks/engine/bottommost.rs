@@ -20,13 +20,12 @@ const BUSY_CHANGES: u64 = 1_000;
 const HOLD: Duration = Duration::from_secs(30);
 
 /// What RocksDB was told about bottommost tables.
+#[derive(Default)]
 pub(super) struct Bottommost(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// The sequence number at the last look.
-    sequence: u64,
-    /// That of the last removal of a span, while a snapshot may be older.
+    /// The sequence number of the last removal of a span, while a snapshot may be older.
     removal: Option<u64>,
     busy_until: Option<Instant>,
     urgent_until: Option<Instant>,
@@ -34,11 +33,6 @@ struct State {
 }
 
 impl Bottommost {
-    /// Creates the state of a database that was just opened.
-    pub(super) fn new(database: &Database) -> Self {
-        Self(Mutex::new(State { sequence: database.db.latest_sequence_number(), ..State::default() }))
-    }
-
     /// Notes that a span was just removed. What a snapshot keeps of it has to go right after that snapshot. Later on, the
     /// [filter](super::filter) could count it as the garbage of a new replica.
     pub(super) fn removed(&self, database: &Database) {
@@ -46,11 +40,17 @@ impl Bottommost {
         state.removal = Some(database.db.latest_sequence_number());
     }
 
-    /// Must be called about once a second. `is_short` means that the disk is short of space.
-    pub(super) fn look(&self, database: &Database, now: Instant, is_short: bool) -> Result<(), Cause> {
+    /// Must be called about once a second, with the number of `changes` since the last call. `is_short` means that the
+    /// disk is short of space.
+    pub(super) fn look(
+        &self,
+        database: &Database,
+        now: Instant,
+        changes: u64,
+        is_short: bool,
+    ) -> Result<(), Cause> {
         let mut state = self.state();
-        let sequence = database.db.latest_sequence_number();
-        if sequence.saturating_sub(std::mem::replace(&mut state.sequence, sequence)) >= BUSY_CHANGES {
+        if changes >= BUSY_CHANGES {
             state.busy_until = Some(now + HOLD);
         }
         if is_short || state.removal.is_some() {
@@ -126,7 +126,7 @@ mod tests {
             let (folder, before) = (TempDir::new().unwrap(), Instant::now());
             let engine = with_replaced_values(&folder, BUSY_CHANGES);
             let values_after_look = |now, is_short| {
-                engine.shared.bottommost.look(&engine.shared.database, now, is_short).unwrap();
+                engine.shared.bottommost.look(&engine.shared.database, now, 0, is_short).unwrap();
                 settled_values(&engine)
             };
             assert_eq!(values_after_look(before + HOLD / 2, false), 2 * BUSY_CHANGES);
@@ -138,11 +138,11 @@ mod tests {
     fn nothing_is_delayed_while_a_view_keeps_a_removed_span() {
         let (folder, start) = (TempDir::new().unwrap(), Instant::now());
         let engine = RocksEngine::open(folder.path(), &EngineSettings::default()).unwrap();
+        put(&engine, 1);
+        let (bottommost, database) = (&engine.shared.bottommost, &engine.shared.database);
         let is_delayed_after = |periods| {
-            put(&engine, BUSY_CHANGES);
-            engine.shared.drain().unwrap();
-            engine.shared.bottommost.look(&engine.shared.database, start + periods * HOLD, false).unwrap();
-            engine.shared.bottommost.state().is_delayed
+            bottommost.look(database, start + periods * HOLD, BUSY_CHANGES, false).unwrap();
+            bottommost.state().is_delayed
         };
         assert!(is_delayed_after(0));
         let view = engine.view();

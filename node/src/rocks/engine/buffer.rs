@@ -110,7 +110,7 @@ impl State {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
     use store::storage::engine::{Cursor, Engine, Span, View};
@@ -145,7 +145,11 @@ mod tests {
         assert_eq!((found, sequence() - before), ([Some(99), None, Some(99)], 3));
     }
 
-    fn seek(engine: &impl Engine, key: &[u8], at: u64) -> Option<(Vec<u8>, Vec<u8>)> {
+    pub(in crate::rocks::engine) fn seek(
+        engine: &impl Engine,
+        key: &[u8],
+        at: u64,
+    ) -> Option<(Vec<u8>, Vec<u8>)> {
         engine.seek_version(version(key, Timestamp(at)), |key, value| (key.to_vec(), value.to_vec())).unwrap()
     }
 

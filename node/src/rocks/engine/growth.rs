@@ -62,11 +62,11 @@ impl Growth {
         f64::from_bits(self.scale.load(Ordering::Relaxed))
     }
 
-    /// Returns whether the store should flush a memtable with this many bytes, before RocksDB does.
-    pub(super) fn is_nearly_full(&self, memtable_bytes: u64) -> bool {
+    /// Returns the size at which the store should flush a memtable, if it can do so before RocksDB.
+    pub(super) fn flush_bytes(&self) -> Option<u64> {
         let size = (self.pieces.memtable() as f64 * self.scale()) as u64;
         let margin = size / MARGIN_PART;
-        margin >= LEAST_MARGIN && memtable_bytes >= size - margin
+        (margin >= LEAST_MARGIN).then_some(size - margin)
     }
 
     /// Adapts the sizes to the database. Must be called by a single thread.
@@ -159,7 +159,7 @@ mod tests {
         let growth = Growth::new(Pieces::new(8 * MIB, 8 * MIB), MAX, 0);
         let least_mibs = |scale: f64| {
             growth.scale.store(scale.to_bits(), Ordering::Relaxed);
-            (0..100).find(|mibs| growth.is_nearly_full(mibs << 20))
+            growth.flush_bytes().map(|bytes| bytes >> 20)
         };
         assert_eq!([1.0, 2.0, 4.0].map(least_mibs), [None, Some(14), Some(28)]);
     }

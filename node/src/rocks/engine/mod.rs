@@ -83,6 +83,8 @@ struct Shared {
     partitioning: Partitioning,
     buffer: Buffer,
     recent: Recent,
+    /// The sequence number at the last call of [`Engine::keep_up`].
+    kept_up_at: AtomicU64,
     /// Whether the memtable was nearly full after the last write, and has not been flushed since.
     wants_flush: AtomicBool,
     failed: Failed<EngineError>,
@@ -124,11 +126,12 @@ impl RocksEngine {
         unlogged.disable_wal(true);
         let database = Arc::new(database);
         let shared = Shared {
-            bottommost: Bottommost::new(&database),
+            bottommost: Bottommost::default(),
             early: EarlyCompactions::new(Arc::clone(&database), settings.pieces(), settings.reserve_bytes),
             filtering,
             growth: Growth::new(settings.pieces(), settings.max_scale, settings.reserve_bytes),
-            pacing: Pacing::new(&database, settings.pieces(), settings.reserve_bytes),
+            pacing: Pacing::new(settings.pieces(), settings.reserve_bytes),
+            kept_up_at: AtomicU64::new(database.db.latest_sequence_number()),
             database,
             settings: settings.clone(),
             options,
@@ -203,7 +206,10 @@ impl Shared {
     fn write_through(&self, changes: WriteBatch) -> Result<(), EngineError> {
         self.change("write", |_| {
             self.database.write(changes, &self.unlogged)?;
-            let is_nearly_full = self.growth.is_nearly_full(self.database.memtable_bytes()?);
+            let is_nearly_full = match self.growth.flush_bytes() {
+                Some(bytes) => self.database.memtable_bytes()? >= bytes,
+                None => false,
+            };
             self.wants_flush.store(is_nearly_full, Ordering::Relaxed);
             Ok(())
         })
@@ -308,15 +314,12 @@ impl Engine for RocksEngine {
             shared.filtering.look(&shared.database, shared.settings.pieces())?;
             shared.growth.look(&shared.database, free)?;
             shared.partitioning.look(&shared.database)?;
-            let now = Instant::now();
-            shared.bottommost.look(&shared.database, now, is_short(free, shared.settings.reserve_bytes))?;
-            shared.pacing.look(
-                &shared.database,
-                now,
-                free,
-                shared.growth.scale(),
-                shared.recent.take_reads(),
-            )?;
+            let (now, sequence) = (Instant::now(), shared.database.db.latest_sequence_number());
+            let changes = sequence.saturating_sub(shared.kept_up_at.swap(sequence, Ordering::Relaxed));
+            let is_short = is_short(free, shared.settings.reserve_bytes);
+            shared.bottommost.look(&shared.database, now, changes, is_short)?;
+            let operations = changes + shared.recent.take_reads();
+            shared.pacing.look(&shared.database, now, free, shared.growth.scale(), operations)?;
             shared.early.look(now, free)
         })
     }

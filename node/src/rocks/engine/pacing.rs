@@ -6,7 +6,6 @@
 //! callback for each key is the [filter](super::filter), which not all compactions have.
 
 use std::cell::Cell;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -94,30 +93,26 @@ pub(super) struct Pacing {
     pieces: Pieces,
     /// Space is short if less than about this much is free.
     reserve: u64,
-    /// The sequence number at the last look.
-    sequence: AtomicU64,
 }
 
 impl Pacing {
-    pub(super) fn new(database: &Database, pieces: Pieces, reserve: u64) -> Self {
-        Self { pieces, reserve, sequence: AtomicU64::new(database.db.latest_sequence_number()) }
+    pub(super) fn new(pieces: Pieces, reserve: u64) -> Self {
+        Self { pieces, reserve }
     }
 
-    /// Must be called about once a second, with the number of `reads` since the last call.
+    /// Must be called about once a second, with the number of changes and reads since the last call.
     pub(super) fn look(
         &self,
         database: &Database,
         now: Instant,
         free: u64,
         scale: f64,
-        reads: u64,
+        operations: u64,
     ) -> Result<(), Cause> {
         let (tables, table_bytes) = (database.tables()?, self.pieces.table() as u64);
         let spare = free.saturating_sub(needed_bytes(self.pieces, &tables));
-        let sequence = database.db.latest_sequence_number();
         let load = Load {
-            changes: sequence.saturating_sub(self.sequence.swap(sequence, Ordering::Relaxed)),
-            reads,
+            operations,
             youngest_files: database.property("rocksdb.num-files-at-level0")?,
             backlog_tables: database.property("rocksdb.estimate-pending-compaction-bytes")? / table_bytes,
             scale,
@@ -132,8 +127,7 @@ impl Pacing {
 /// What decides how much of the time compactions work.
 #[derive(Clone, Copy)]
 struct Load {
-    changes: u64,
-    reads: u64,
+    operations: u64,
     youngest_files: u64,
     backlog_tables: u64,
     /// How far the young levels have [grown](super::growth). Their usual backlog grows with them.
@@ -146,7 +140,7 @@ struct Load {
 impl Load {
     /// The share grows with the backlog, so it settles where compactions just keep up.
     fn share(self) -> f64 {
-        if self.is_short || self.size_tables < SMALL_TABLES || self.changes + self.reads < BUSY_OPERATIONS {
+        if self.is_short || self.size_tables < SMALL_TABLES || self.operations < BUSY_OPERATIONS {
             return 1.0;
         }
         let youngest =
@@ -171,8 +165,7 @@ mod tests {
     use crate::rocks::{EngineSettings, RocksEngine};
 
     const BUSY: Load = Load {
-        changes: 10_000,
-        reads: 0,
+        operations: 10_000,
         youngest_files: 0,
         backlog_tables: 0,
         scale: 1.0,
@@ -190,7 +183,10 @@ mod tests {
     #[test]
     fn compactions_do_not_pause_if_that_helps_no_client() {
         let youngest_files = (0..).find(|files| congestion_percent(files + 1) > 0).unwrap();
-        assert_eq!([Load { youngest_files, ..BUSY }, Load { changes: 5, ..BUSY }].map(Load::share), [1.0; 2]);
+        assert_eq!(
+            [Load { youngest_files, ..BUSY }, Load { operations: 5, ..BUSY }].map(Load::share),
+            [1.0; 2]
+        );
     }
 
     #[test]

@@ -89,11 +89,8 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
+    use crate::rocks::engine::buffer::tests::seek;
     use crate::rocks::{EngineSettings, RocksEngine};
-
-    fn seek(engine: &impl Engine, key: &[u8], at: u64) -> Option<(Vec<u8>, Vec<u8>)> {
-        engine.seek_version(version(key, Timestamp(at)), |key, value| (key.to_vec(), value.to_vec())).unwrap()
-    }
 
     #[test]
     fn a_prefetch_changes_no_result() {

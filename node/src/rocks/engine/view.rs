@@ -88,8 +88,8 @@ impl Seekers {
     ) -> Result<Option<T>, EngineError> {
         self.with_dependent(|pinned, idle| {
             let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let reused = idle().pop();
-            let mut seeker = reused.unwrap_or_else(|| Seeker::new(pinned));
+            let spare = idle().pop();
+            let mut seeker = spare.unwrap_or_else(|| Seeker::new(pinned));
             let found = seeker.seek(version, found)?;
             idle().push(seeker);
             Ok(found)
