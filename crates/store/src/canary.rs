@@ -204,6 +204,8 @@ canaries::canaries! {
     SpansNotLocked,
     /// The keys of a failed condition may change before the failure gets its timestamp.
     FailureNotLocked,
+    /// The anchor is not told that a part waits for another transaction.
+    BlockedPartUnreported,
     /// A write does not wait for locks.
     WriteIgnoresLocks,
     /// A read at a timestamp ignores locks.

@@ -33,15 +33,18 @@ impl<T> Pending<T> {
         Token(u64::from(slot.generation) << 32 | u64::from(place))
     }
 
+    pub(super) fn get_mut(&mut self, token: Token) -> Option<&mut T> {
+        self.slot(token)?.waits.as_mut()
+    }
+
     pub(super) fn remove(&mut self, token: Token) -> Option<T> {
-        let place = (token.0 & u64::from(u32::MAX)) as u32;
-        let slot = self.slots.get_mut(place as usize)?;
-        if u64::from(slot.generation) != token.0 >> 32 {
-            return None;
-        }
-        let waits = slot.waits.take()?;
-        self.free.push(place);
+        let waits = self.slot(token)?.waits.take()?;
+        self.free.push(place(token));
         Some(waits)
+    }
+
+    fn slot(&mut self, token: Token) -> Option<&mut Slot<T>> {
+        self.slots.get_mut(place(token) as usize).filter(|slot| u64::from(slot.generation) == token.0 >> 32)
     }
 
     /// Removes all callers.
@@ -49,6 +52,10 @@ impl<T> Pending<T> {
         self.free.clear();
         self.slots.drain(..).filter_map(|slot| slot.waits)
     }
+}
+
+fn place(token: Token) -> u32 {
+    (token.0 & u64::from(u32::MAX)) as u32
 }
 
 #[cfg(test)]

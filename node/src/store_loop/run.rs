@@ -230,6 +230,7 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
             let depth = self.log.0.push(batch, usize::MAX);
             self.shared.counters.log_depth.set(depth.unwrap_or_default());
         }
+        output.blocked.into_iter().for_each(|token| self.waiting.blocked(token));
         if !output.replies.is_empty() {
             let now = clock::monotonic();
             for (token, reply) in output.replies {

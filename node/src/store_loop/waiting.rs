@@ -30,6 +30,8 @@ struct Client {
     runtime: usize,
     callback: Callback,
     is_write: bool,
+    /// Whether it counts towards the limit for writes.
+    is_counted: bool,
     range: Option<RangeId>,
     /// When the request was sent, by the monotonic clock.
     sent_at: Duration,
@@ -59,7 +61,8 @@ impl Waiting {
     /// Stores the caller of a request, and returns the token for its reply.
     pub(super) fn add_client(&mut self, request: ClientRequest) -> (Token, Request) {
         let ClientRequest { mailbox: runtime, request, is_write, range, sent_at, callback, .. } = request;
-        (self.clients.insert(Client { runtime, callback, is_write, range, sent_at }), request)
+        let client = Client { runtime, callback, is_write, is_counted: is_write, range, sent_at };
+        (self.clients.insert(client), request)
     }
 
     pub(super) fn add_administrator(&mut self, answered: Answered) -> Token {
@@ -68,16 +71,25 @@ impl Waiting {
 
     /// Takes the reply for a client. [`Waiting::deliver`] hands it over.
     pub(super) fn reply(&mut self, token: Token, reply: request::Result<Reply>, now: Duration) {
-        if let Some(Client { runtime, callback, is_write, range, sent_at }) = self.clients.remove(token) {
-            if is_write {
-                self.answered.count += 1;
-                self.answered.ranges.extend(range);
+        if let Some(Client { runtime, callback, is_counted, range, sent_at, .. }) = self.clients.remove(token)
+        {
+            if is_counted {
+                self.answered.add(range);
                 if reply.is_ok() {
                     self.answered.executed += 1;
                     self.answered.waited += now.saturating_sub(sent_at);
                 }
             }
             self.hand_over(runtime, callback, reply);
+        }
+    }
+
+    /// Takes a write that waits for another transaction out of the limit, to leave room for the other's commit.
+    pub(super) fn blocked(&mut self, token: Token) {
+        if let Some(client) = self.clients.get_mut(token)
+            && std::mem::take(&mut client.is_counted)
+        {
+            self.answered.add(client.range);
         }
     }
 
@@ -121,5 +133,32 @@ impl Waiting {
         }
         self.deliver();
         self.runtimes.iter().for_each(|runtime| runtime.mailbox.close());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store::command::request::{Requester, Write};
+
+    use super::*;
+
+    #[test]
+    fn a_blocked_write_leaves_the_limit_once_and_does_not_count_as_late() {
+        let (mut waiting, range) = (Waiting::new(), RangeId(2));
+        let (token, _) = waiting.add_client(ClientRequest {
+            mailbox: 0,
+            by: Requester::default(),
+            request: Request::Write(Write::default()),
+            bytes: 1,
+            is_write: true,
+            range: Some(range),
+            sent_at: Duration::ZERO,
+            callback: Box::new(drop),
+        });
+        waiting.blocked(token);
+        waiting.blocked(token);
+        waiting.reply(token, Ok(Reply::Done), Duration::from_secs(2));
+        let WriteAnswers { count, executed, waited, ranges } = waiting.take_answered();
+        assert_eq!((count, executed, waited, ranges), (1, 0, Duration::ZERO, vec![range]));
     }
 }

@@ -6,6 +6,9 @@
 //!
 //! A range without a quorum answers nothing, and would take the whole limit. So a range that has less than an equal
 //! share of the limit may exceed it.
+//!
+//! A write that waits for another transaction stops counting. Otherwise a queue for one key would lower the limit and
+//! fill it, and the commit that the queue waits for would not get in. The store has its own limits for such queues.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -24,17 +27,23 @@ const DELAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_s
 /// Answered writes.
 #[derive(Default)]
 pub(super) struct WriteAnswers {
-    /// All answered writes.
+    /// All answered writes, and those that have stopped counting.
     pub(super) count: usize,
     /// The writes that were executed.
     pub(super) executed: u32,
     /// The total time that these waited.
     pub(super) waited: Duration,
-    /// The range of each answered write that was admitted with one.
+    /// The range of each counted write that was admitted with one.
     pub(super) ranges: Vec<RangeId>,
 }
 
 impl WriteAnswers {
+    /// Adds a write that was admitted with `range`.
+    pub(super) fn add(&mut self, range: Option<RangeId>) {
+        self.count += 1;
+        self.ranges.extend(range);
+    }
+
     /// Returns the average wait of the executed writes, if there are any.
     fn mean(&self) -> Option<Duration> {
         self.waited.checked_div(self.executed)

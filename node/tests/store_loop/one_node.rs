@@ -10,6 +10,7 @@ use futures_util::future::try_join_all;
 use node::store_loop::{AdminCallError, InboxLimits, RequestSender};
 use raft::{ClusterId, NodeId};
 use store::command::request::{Reply, Request, RequestError, WriteOutcome};
+use store::command::transaction::{Access, Keys, Priority};
 use store::store::{AdminError, AdminRequest};
 use store::types::{ClusterVersion, Timestamp};
 use tempfile::TempDir;
@@ -268,6 +269,33 @@ fn a_flood_of_writes_is_executed_in_part_and_refused_in_part() {
         while executed.load(Ordering::Relaxed) + refused < 10_000 {
             yield_now().await;
         }
+        node.stop();
+    });
+}
+
+#[test]
+fn writes_that_wait_for_a_transaction_leave_room_for_others() {
+    let data = TempDir::new().unwrap();
+    block_on(async {
+        let node = one(&data).await;
+        let counters = node.handle.counters();
+        let priority = Priority { age: Timestamp(1), id: 1 };
+        let access = Access { keys: Keys { start: "hot".into(), end: None }, is_exclusive: true };
+        node.requests.call(Request::Claim { priority, access }).await.unwrap();
+        let (limit, (replied, replies)) = (counters.writes_limit.get(), std::sync::mpsc::channel());
+        let taken = counters.requests.get();
+        for replied in vec![replied; limit as usize] {
+            node.requests.send(put("hot", "waits"), move |reply| replied.send(reply).unwrap());
+        }
+        while counters.requests.get() < taken + limit || counters.writes_under_way.get() > 0 {
+            yield_now().await;
+        }
+        node.requests.call(put("cold", "passes")).await.unwrap();
+        assert!(replies.try_recv().is_err(), "the writes have counted until the claim expired");
+
+        node.requests.call(Request::ReleaseClaims { priority, key: "hot".into() }).await.unwrap();
+        node.requests.call(put("hot", "last")).await.unwrap();
+        assert_eq!(replies.try_iter().flatten().count() as u64, limit);
         node.stop();
     });
 }

@@ -72,6 +72,8 @@ pub struct Outbox {
     pub writes: Vec<(RangeId, WriteSeq)>,
     /// Replies to clients.
     pub replies: Vec<(Token, request::Result<Reply>)>,
+    /// Writes of clients that wait for other transactions.
+    pub(crate) blocked: Vec<Token>,
     /// The size of the replies' keys and values, plus an equivalent for the work of finding them.
     pub(crate) reply_bytes: ReplyBytes,
     /// Results of membership changes.
@@ -156,6 +158,7 @@ impl Outbox {
             items,
             writes,
             replies,
+            blocked,
             changes,
             snapshots,
             patient_reads,
@@ -182,6 +185,7 @@ impl Outbox {
         self.items.extend(items);
         self.writes.extend(writes);
         self.replies.extend(replies);
+        self.blocked.extend(blocked);
         self.changes.extend(changes);
         self.snapshots.extend(snapshots);
         self.patient_reads.extend(patient_reads);

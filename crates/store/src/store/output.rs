@@ -28,6 +28,9 @@ pub struct Output {
     pub log: Option<(BatchSeq, LogBatch)>,
     /// Replies to clients.
     pub replies: Vec<(Token, request::Result<Reply>)>,
+    /// Writes that were found waiting for other transactions, here or in another range. A late reply to one of them is
+    /// no sign of overload. Each is named at most once.
+    pub blocked: Vec<Token>,
     /// Replies to administrators.
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
     /// Events for the snapshot worker.
@@ -171,6 +174,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             mut items,
             writes,
             replies,
+            blocked,
             changes,
             snapshots,
             applied_entries,
@@ -208,6 +212,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             envelopes: self.envelopes(now, messages, control_messages),
             log,
             replies,
+            blocked,
             admin: std::mem::take(&mut self.admin_replies),
             snapshots,
             flush,

@@ -334,6 +334,51 @@ fn writes_that_wait_leave_room_for_the_others() {
 }
 
 #[test]
+fn a_write_is_reported_once_if_it_waits_for_a_transaction_in_any_range() {
+    catches(Canary::BlockedPartUnreported, || {
+        for (layout, claimed) in
+            LAYOUTS.into_iter().flat_map(|layout| [(layout, &["a"][..]), (layout, &["k", "z"])])
+        {
+            let mut world = World::split_at(layout);
+            let (older, own) = (world.begin(1), world.begin(2));
+            for key in claimed {
+                world.routed(claim(older, key)).unwrap();
+            }
+            let write = world.submit(commit(own, own.age, &[], &["a", "k", "z"]));
+            written(world.routed(put("b", "passes")).unwrap());
+            written(world.wait_for(write).unwrap());
+            assert_eq!(world.blocked, [write], "{layout:?} {claimed:?}");
+        }
+    });
+}
+
+#[test]
+fn a_write_that_waits_for_a_slow_range_is_not_reported() {
+    let mut world = World::split_at(LAYOUTS[1]);
+    let (stuck, behind) = (world.stuck_write(), world.submit(put("k", "waits")));
+    world.wait_for(stuck).unwrap_err();
+    assert_eq!(world.blocked, [behind]);
+}
+
+/// The client only listens to its last attempt, and the claims of a conflict hold up others until it has heard.
+#[test]
+fn a_repeated_commit_is_answered_with_the_first_attempt() {
+    for pause_millis in [20, 30, 40] {
+        let mut world = World::split_at(LAYOUTS[1]);
+        let (session, older, own) = (world.open_session(), world.begin(1), world.begin(2));
+        world.routed(claim(older, "z")).unwrap();
+        let Request::Write(write) = numbered(&["a", "z"], session, 1) else { unreachable!() };
+        let attempts =
+            [0; 2].map(|_| world.submit(Request::Write(Write { priority: Some(own), ..write.clone() })));
+        world.pass_millis(pause_millis);
+        world.submit(Request::ReleaseClaims { priority: older, key: bytes("z") });
+        let first = world.wait_for(attempts[0]);
+        world.pass_millis(5);
+        assert_eq!(world.reply(attempts[1]), Some(first), "{pause_millis}");
+    }
+}
+
+#[test]
 fn claims_in_a_loop_do_not_starve_a_write() {
     for is_repeated in [false, true] {
         let mut world = World::split_at(LAYOUTS[0]);

@@ -70,6 +70,7 @@ pub struct World {
     /// How many of them became needed while they were sent.
     pub urged: usize,
     pub replies: Vec<(Token, request::Result<Reply>)>,
+    pub blocked: Vec<Token>,
     pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
     tokens: u64,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
@@ -105,6 +106,7 @@ impl World {
             urged: 0,
             urgencies: BTreeSet::new(),
             replies: Vec::new(),
+            blocked: Vec::new(),
             admin: Vec::new(),
             tokens: 0,
             hashes: BTreeMap::new(),
@@ -307,6 +309,7 @@ impl World {
                 node.begun.push_back(seq);
             }
             self.replies.extend(output.replies);
+            self.blocked.extend(output.blocked);
             self.admin.extend(output.admin);
             if output.flush {
                 node.engine.flush().unwrap();

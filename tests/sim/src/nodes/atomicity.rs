@@ -72,6 +72,7 @@ impl Monitor {
             let (transaction, committed) = (message.transaction, self.model.committed(message.transaction));
             let holds = match &message.step {
                 TxnStep::Prepare(..)
+                | TxnStep::Blocked
                 | TxnStep::Inquire { .. }
                 | TxnStep::Vote(Vote::Refused(_) | Vote::Failed(Failure { found: Found::Conflict(_), .. })) => {
                     true

@@ -98,6 +98,7 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::WaitsForSyncsForever,
     Canary::BacklogIgnored,
     Canary::BusyDiskSeemsStalled,
+    Canary::BlockedPartUnreported,
     Canary::DropsBeforeMergeFlushed,
     Canary::DropsBelowLock,
     Canary::ClosesUnconfirmed,

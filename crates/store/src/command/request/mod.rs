@@ -193,11 +193,13 @@ pub(crate) struct Call {
     pub(crate) until: Option<Time>,
     /// For a write over several ranges: the transaction in which the other ranges have voted on it.
     pub(crate) voted_in: Option<Timestamp>,
+    /// Whether its sender has been told that it waits for another transaction.
+    pub(crate) is_blocked: bool,
 }
 
 impl Call {
     pub(crate) fn new(token: Token, request: Request) -> Self {
-        Self { token, by: Requester::default(), request, until: None, voted_in: None }
+        Self { token, by: Requester::default(), request, until: None, voted_in: None, is_blocked: false }
     }
 
     pub(crate) fn read(token: Token, query: Query, consistency: Consistency) -> Self {

@@ -12,8 +12,8 @@ use raft::NodeId;
 use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, TxnStep, Vote};
 use crate::command::request::limited::LIMITED;
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
-use crate::types::Bounds;
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
+use crate::types::{Bounds, Timestamp};
 
 const PREPARE: u8 = 1;
 const INQUIRE: u8 = 2;
@@ -88,6 +88,11 @@ impl<S: Sink> Writer<'_, S> {
             TxnStep::Undecided(timestamp) => {
                 self.byte(UNDECIDED);
                 self.timestamp(*timestamp);
+            }
+            // Older programs drop a whole envelope for an unknown kind. They read this as `Undecided`, to no effect.
+            TxnStep::Blocked => {
+                self.byte(UNDECIDED);
+                self.timestamp(Timestamp::ZERO);
             }
             TxnStep::Resolve(committed) => {
                 self.byte(RESOLVE);
@@ -234,7 +239,10 @@ impl Reader<'_> {
                 )
             }
             INQUIRE => TxnStep::Inquire { aborts: self.flag()? },
-            UNDECIDED => TxnStep::Undecided(self.timestamp()?),
+            UNDECIDED => match self.timestamp()? {
+                Timestamp::ZERO => TxnStep::Blocked,
+                timestamp => TxnStep::Undecided(timestamp),
+            },
             RESOLVE => TxnStep::Resolve(self.optional_timestamp()?),
             RESOLVED => TxnStep::Resolved(self.sized()?),
             READY => TxnStep::Vote(Vote::Ready { deleted: self.number()? }),
@@ -309,7 +317,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::types::{Timestamp, Ttl};
+    use crate::types::Ttl;
 
     fn steps() -> Vec<TxnStep> {
         let (key, timestamp, other) = (|| Bytes::from("key"), Timestamp(3), Timestamp(1 << 60));
@@ -345,6 +353,7 @@ mod tests {
         );
         let others = [
             prepare,
+            TxnStep::Blocked,
             TxnStep::Inquire { aborts: true },
             TxnStep::Undecided(other),
             TxnStep::Resolve(None),
@@ -354,14 +363,27 @@ mod tests {
         votes.map(TxnStep::Vote).chain(others).collect()
     }
 
+    fn message(step: TxnStep) -> Message {
+        Message { transaction: Timestamp(7), from: "a".into(), to: "m".into(), step }
+    }
+
+    #[test]
+    fn older_programs_can_read_that_a_part_is_blocked() {
+        let [blocked, undecided] = [TxnStep::Blocked, TxnStep::Undecided(Timestamp::ZERO)].map(|step| {
+            let mut bytes = Vec::new();
+            Writer::new(&mut bytes).message(&message(step));
+            bytes
+        });
+        assert_eq!(blocked, undecided);
+    }
+
     #[test]
     fn messages_survive_encoding_and_damage_causes_no_panic() {
         let decode = |bytes: &[u8]| {
             let bytes = Bytes::copy_from_slice(bytes);
             Reader::new(&bytes, &bytes).message()
         };
-        for step in steps() {
-            let message = Message { transaction: Timestamp(7), from: "a".into(), to: "m".into(), step };
+        for message in steps().into_iter().map(message) {
             let mut bytes = Vec::new();
             Writer::new(&mut bytes).message(&message);
             assert_eq!(decode(&bytes).as_ref(), Ok(&message));

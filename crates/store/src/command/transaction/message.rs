@@ -26,12 +26,14 @@ pub enum TxnStep {
     Prepare(Priority, Write),
     /// The answer to that.
     Vote(Vote),
+    /// The vote is late because the part waits for another transaction. This is a hint, and is only sent once.
+    Blocked,
     /// Asks the anchor what became of the transaction. The answer is `Undecided` or `Resolve`.
     Inquire {
         /// An older transaction needs the keys, so this one is aborted unless it is committed.
         aborts: bool,
     },
-    /// The transaction will not commit at or below this timestamp.
+    /// The transaction will not commit at or below this timestamp, which is not zero.
     Undecided(Timestamp),
     /// The transaction is committed at this timestamp, or else aborted.
     Resolve(Option<Timestamp>),

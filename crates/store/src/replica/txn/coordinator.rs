@@ -120,6 +120,12 @@ impl Transactions {
         }
     }
 
+    pub(super) fn told_blocked(&mut self, transaction: Timestamp, out: &mut Outbox) {
+        if let Some(call) = self.undecided.get_mut(&transaction).and_then(|of| of.call.as_mut()) {
+            call.report_blocked(out);
+        }
+    }
+
     pub(super) fn tend_undecided(&mut self, now: Time, out: &mut Outbox) {
         for (_, late) in self.undecided.extract_if(.., |_, of| of.deadline <= now).collect::<Vec<_>>() {
             if let Some(call) = late.abort(out) {
@@ -202,11 +208,10 @@ impl Replica {
         let (Some(own), Request::Write(write)) = (self.transactions(), &mut call.request) else { return };
         // Attempts at the same write would only abort each other.
         let attempt = write.attempt.map(|attempt| (attempt.session, attempt.number));
-        if attempt
-            .and_then(|attempt| own.attempts.get(&attempt))
-            .is_some_and(|other| own.undecided.contains_key(other))
+        if let Some(&other) = attempt.and_then(|attempt| own.attempts.get(&attempt))
+            && own.undecided.contains_key(&other)
         {
-            return own.wait(context, Obstacle::Round, call, out);
+            return own.wait(context, Obstacle::Attempt(other), call, out);
         }
         let bounds_at = |key: &[u8]| {
             if here.contains(key) {

@@ -153,6 +153,7 @@ impl Replica {
             TxnStep::Vote(_) => {
                 return Some(Box::new(Message { step: TxnStep::Inquire { aborts: false }, ..*message }));
             }
+            TxnStep::Blocked => self.transactions()?.told_blocked(transaction, out),
             TxnStep::Undecided(timestamp) => self.transactions()?.told_undecided(transaction, timestamp, out),
             TxnStep::Resolved(end) => {
                 self.transactions()?.told_resolved(transaction, &message.from, end, out)
@@ -178,7 +179,7 @@ impl Replica {
                 self.answer_inquiry(context, message.transaction, *aborts, out)?.map(Some)
             }
             TxnStep::Resolve(committed) => self.resolve(context, message.transaction, *committed, out)?,
-            TxnStep::Vote(_) | TxnStep::Undecided(_) | TxnStep::Resolved(_) => Ok(None),
+            TxnStep::Vote(_) | TxnStep::Blocked | TxnStep::Undecided(_) | TxnStep::Resolved(_) => Ok(None),
         };
         Ok(answer.map(|answer| match answer {
             None => out.reply(token, Reply::Done),

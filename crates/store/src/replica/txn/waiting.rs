@@ -9,7 +9,7 @@ use raft::Time;
 use super::Transactions;
 use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Request, RequestError};
-use crate::command::transaction::{Access, Keys, Priority, TxnStep, merged};
+use crate::command::transaction::{Access, Keys, Message, Priority, TxnStep, merged};
 use crate::range::Tick;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
@@ -34,7 +34,9 @@ pub(super) enum Obstacle {
     Outcome(Timestamp),
     /// The claims of this transaction.
     Claim(Priority),
-    /// The next round, by which this node may have learned of a split, or decided another attempt at the write.
+    /// The decision of this transaction, which is another attempt at the same write.
+    Attempt(Timestamp),
+    /// The next round, by which this node may have learned of a split.
     Round,
 }
 
@@ -61,6 +63,21 @@ impl Call {
                 _ => None,
             },
             _ => None,
+        }
+    }
+
+    /// Tells the sender of a write that it waits for another transaction, unless that has been done.
+    pub(super) fn report_blocked(&mut self, out: &mut Outbox) {
+        if self.request.write().is_none() || std::mem::replace(&mut self.is_blocked, true) {
+            return;
+        }
+        match &self.request {
+            Request::TxnStep(_) if planted(Canary::BlockedPartUnreported) => {}
+            Request::TxnStep(part) => {
+                let (from, to) = (part.to.clone(), part.from.clone());
+                out.steps.push(Message { transaction: part.transaction, from, to, step: TxnStep::Blocked });
+            }
+            _ => out.blocked.push(self.token),
         }
     }
 
@@ -159,6 +176,8 @@ impl Transactions {
             self.give_up(&call, TIMED_OUT, out);
         }
         self.waiters.wake(|obstacle| obstacle == Obstacle::Round, out);
+        // Most waits are over before a round sees them, and then cost no message.
+        self.waiters.calls_mut().for_each(|call| call.report_blocked(out));
     }
 }
 
@@ -290,6 +309,7 @@ impl Replica {
             Obstacle::Lock(transaction) => overlay.locks().get(transaction).is_none(),
             Obstacle::Outcome(transaction) => self.state.locks().get(transaction).is_none(),
             Obstacle::Claim(owner) => !own.claims.has(owner) && !own.wanted.has(owner),
+            Obstacle::Attempt(transaction) => !own.undecided.contains_key(&transaction),
             Obstacle::Round => false,
         };
         own.waiters.wake(is_gone, out);
