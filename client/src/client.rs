@@ -243,8 +243,8 @@ impl Client {
     }
 
     /// Waits for a transaction's turn at a key, or at the span from it to `end` (exclusive). Younger transactions and
-    /// other writes then wait until its [commit](Client::commit), but at most for an election timeout. Claims that are
-    /// `shared` do not wait for each other.
+    /// other writes then wait until its [commit](Client::commit), or until the claim expires: after an election timeout
+    /// at first, then after two. Claims that are `shared` do not wait for each other.
     ///
     /// The response has a timestamp to read at. If the span goes on in another range, claim the rest from its `resume`.
     ///

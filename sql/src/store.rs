@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 
 use crate::witness::{Version, Witness};
 
-/// By default, claims have expired after this time, so there is no point in releasing them later.
+/// By default, most claims have expired after this time, so there is little point in releasing them later.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
 /// Most snapshots are done with before they need a hold.
 const HOLD_DELAY: Duration = Duration::from_secs(2);

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::lock;
 use crate::timeout::Timeout;
 
-/// By default, claims have expired after this time, so there is no point in trying for longer.
+/// By default, most claims have expired after this time, so there is little point in trying for longer.
 const RELEASE_DEADLINE: Timeout = Timeout::Growing(Duration::from_secs(1));
 
 /// The priority and the claims of a transaction, over all its tries. Dropping it releases the claims.

@@ -81,7 +81,7 @@ impl Transaction {
     }
 
     /// Waits for this transaction's turn at a key, and reads it. Younger transactions and other writes of the key then
-    /// wait until this one ends, but at most for an election timeout. That makes conflicts rare, not impossible.
+    /// wait until this one ends, or until its claim expires. That makes conflicts rare, not impossible.
     ///
     /// Make this the first read: a later one has to stay in the snapshot, even if the key has changed since.
     ///

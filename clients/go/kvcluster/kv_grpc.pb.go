@@ -86,8 +86,9 @@ type KvClient interface {
 	Begin(ctx context.Context, in *BeginRequest, opts ...grpc.CallOption) (*BeginResponse, error)
 	// Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
 	// younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-	// changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-	// transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+	// changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+	// transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+	// ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*ClaimResponse, error)
 	// Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
 	// that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.
@@ -389,8 +390,9 @@ type KvServer interface {
 	Begin(context.Context, *BeginRequest) (*BeginResponse, error)
 	// Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
 	// younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-	// changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-	// transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+	// changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+	// transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+	// ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
 	Claim(context.Context, *ClaimRequest) (*ClaimResponse, error)
 	// Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
 	// that still waits there fails with `busy`. It is no error if there are no claims. Safe to retry.

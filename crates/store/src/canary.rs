@@ -206,6 +206,8 @@ canaries::canaries! {
     FailureNotLocked,
     /// The anchor is not told that a part waits for another transaction.
     BlockedPartUnreported,
+    /// A transaction that has outlasted its claims gets no more time with the next ones.
+    ClaimNotExtended,
     /// A write does not wait for locks.
     WriteIgnoresLocks,
     /// A read at a timestamp ignores locks.

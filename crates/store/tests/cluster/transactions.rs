@@ -42,6 +42,17 @@ fn claim(priority: Priority, key: &str) -> Request {
     }
 }
 
+/// How a transaction gets its turn at a key.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Turn {
+    Claimed,
+    /// It is claimed while an older transaction has it.
+    Awaited,
+    /// It is kept after a conflict.
+    Kept,
+    KeptAndClaimed,
+}
+
 impl World {
     fn begin(&mut self, id: u64) -> Priority {
         let follower = (self.leader().unwrap() + 1) % 3;
@@ -61,6 +72,33 @@ impl World {
     pub fn wait_for(&mut self, token: Token) -> request::Result<Reply> {
         self.until("a reply", |world| world.reply(token).is_some());
         self.reply(token).unwrap()
+    }
+
+    /// Gives a transaction its turn at "z", and returns whether a younger write still waits for it after some time.
+    fn turn_lasts(&mut self, own: Priority, turn: Turn, millis: usize) -> bool {
+        let release = |priority| Request::ReleaseClaims { priority, key: bytes("z") };
+        let older = Priority { id: 0, ..own };
+        if matches!(turn, Turn::Kept | Turn::KeptAndClaimed) {
+            written(self.routed(put("z", "first")).unwrap());
+            let Request::Write(write) = commit(own, own.age, &["z"], &["z"]) else { unreachable!() };
+            let reply = self.routed(Request::Write(Write { claims_on_conflict: true, ..write }));
+            assert!(matches!(reply, Ok(Reply::Write(WriteOutcome::Conflict { .. }))), "{reply:?}");
+        }
+        if turn == Turn::Awaited {
+            self.routed(claim(older, "z")).unwrap();
+            let claimed = self.submit(claim(own, "z"));
+            self.pass_millis(50);
+            self.routed(release(older)).unwrap();
+            self.wait_for(claimed).unwrap();
+        } else if turn != Turn::Kept {
+            self.routed(claim(own, "z")).unwrap();
+        }
+        let younger = self.submit(put("z", "younger"));
+        self.pass_millis(millis);
+        let waits = self.reply(younger).is_none();
+        self.routed(release(own)).unwrap();
+        written(self.wait_for(younger).unwrap());
+        waits
     }
 
     fn has_no_transactions(&self) -> bool {
@@ -238,23 +276,31 @@ fn a_claim_holds_up_younger_writes_until_it_is_used_released_or_expired() {
 }
 
 #[test]
+fn a_transaction_that_has_outlasted_its_claim_gets_twice_the_time() {
+    catches(Canary::ClaimNotExtended, || {
+        for turn in [Turn::Claimed, Turn::Awaited, Turn::KeptAndClaimed] {
+            let mut world = World::split_at(LAYOUTS[1]);
+            let (slow, other) = (world.begin(1), world.begin(2));
+            // A claim lasts 200 ms at first.
+            for (millis, lasts) in [(300, false), (450, false), (450, false), (300, true)] {
+                assert_eq!(world.turn_lasts(slow, turn, millis), lasts, "{turn:?} for {millis} ms");
+            }
+            // Neither the claims of another transaction count, nor those that a conflict has left.
+            assert!(!world.turn_lasts(other, Turn::Kept, 100));
+            assert!(!world.turn_lasts(other, turn, 300), "{turn:?}");
+        }
+    });
+}
+
+#[test]
 fn claims_last_longer_at_a_distance() {
     // Each lasts 200 ms or one heartbeat, and some round trips.
-    for (follows_conflict, near_millis) in [(false, 250), (true, 60)] {
+    for (turn, near_millis) in [(Turn::Claimed, 250), (Turn::Awaited, 250), (Turn::Kept, 60)] {
         for round_trip in [0, 20].map(Duration::from_millis) {
             let mut world = World::split_with(LAYOUTS[1], |settings| settings.round_trip = round_trip);
-            let own = world.begin(1);
-            if follows_conflict {
-                written(world.routed(put("z", "first")).unwrap());
-                let Request::Write(write) = commit(own, own.age, &["z"], &["z"]) else { unreachable!() };
-                world.routed(Request::Write(Write { claims_on_conflict: true, ..write })).unwrap();
-            } else {
-                world.routed(claim(own, "z")).unwrap();
-            }
-            let younger = world.submit(put("z", "younger"));
-            world.pass_millis(near_millis);
-            assert_eq!(world.reply(younger).is_some(), round_trip.is_zero(), "{follows_conflict}");
-            written(world.wait_for(younger).unwrap());
+            let (own, other) = (world.begin(1), world.begin(2));
+            assert_eq!(world.turn_lasts(own, turn, near_millis), !round_trip.is_zero(), "{turn:?}");
+            assert!(!world.turn_lasts(other, turn, 500), "{turn:?}");
         }
     }
 }

@@ -99,6 +99,7 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::BacklogIgnored,
     Canary::BusyDiskSeemsStalled,
     Canary::BlockedPartUnreported,
+    Canary::ClaimNotExtended,
     Canary::DropsBeforeMergeFlushed,
     Canary::DropsBelowLock,
     Canary::ClosesUnconfirmed,

@@ -241,8 +241,9 @@ class KvServicer:
     def Claim(self, request, context):
         """Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
         younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-        changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-        transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+        changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+        transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+        ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -75,8 +75,9 @@ class KvStub:
     Claim: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ClaimRequest, _kv_pb2.ClaimResponse]
     """Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
     younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-    changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-    transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+    changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+    transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+    ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
     """
     ReleaseClaims: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ReleaseClaimsRequest, _kv_pb2.ReleaseClaimsResponse]
     """Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
@@ -164,8 +165,9 @@ class KvAsyncStub(KvStub):
     Claim: _aio.UnaryUnaryMultiCallable[_kv_pb2.ClaimRequest, _kv_pb2.ClaimResponse]  # type: ignore[assignment]
     """Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
     younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-    changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-    transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+    changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+    transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+    ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
     """
     ReleaseClaims: _aio.UnaryUnaryMultiCallable[_kv_pb2.ReleaseClaimsRequest, _kv_pb2.ReleaseClaimsResponse]  # type: ignore[assignment]
     """Ends the claims of a transaction in one range, so that other writes need not wait until they expire. A Claim of it
@@ -304,8 +306,9 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_kv_pb2.ClaimResponse, _abc.Awaitable[_kv_pb2.ClaimResponse]]:
         """Gives a transaction its turn at keys that it keeps having conflicts on. Waits for older transactions, and then makes
         younger ones and other writes wait. Reads do not wait. A claim ends when the Write of the transaction tests or
-        changes keys of its range, or after an election timeout (one second by default). It may end sooner, and older
-        transactions ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
+        changes keys of its range, or after an election timeout (one second by default). Once one has expired, the
+        transaction's next claims there last for two election timeouts. A claim may end sooner, and older transactions
+        ignore it, so the Write still needs its conditions. Takes the right to write the keys. Safe to retry.
         """
 
     @_abc_1.abstractmethod

@@ -1,10 +1,12 @@
 //! Claims reserve keys for a transaction, so that it loses to no younger one. Safety does not depend on them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use raft::{LogIndex, Time};
 
 use super::Transactions;
+use super::waiting::PATIENCE;
+use crate::canary::{Canary, planted};
 use crate::command::request::{Operation, Reply, Request, RequestError, Token, Write};
 use crate::command::transaction::{Access, AccessTable, Priority};
 use crate::replica::requests::{HeldReply, Refused, Waiting};
@@ -18,6 +20,10 @@ const MAX_BYTES: usize = 8 << 20;
 const CLAIM_TRIPS: u32 = 10;
 /// The round trips from a conflict until the next try of its transaction arrives.
 const NEXT_TRY_TRIPS: u32 = 4;
+/// The election timeouts that a claim lasts once its owner has outlasted one: less than a write is willing to wait.
+const EXTENDED_TIMEOUTS: u32 = PATIENCE - 1;
+/// How many expiries are remembered.
+const MAX_EXPIRED: usize = 256;
 
 /// The claims for the next try of a transaction.
 #[derive(Debug)]
@@ -29,6 +35,8 @@ pub(super) struct Claims {
     by_owner: BTreeMap<Priority, Owned>,
     table: AccessTable<Priority>,
     bytes: usize,
+    /// The last owners whose claims have expired. One that claims again is slow, not gone.
+    expired: VecDeque<Priority>,
 }
 
 /// The claims of one transaction.
@@ -38,6 +46,17 @@ struct Owned {
     expires: Time,
     /// Whether they are those of a conflict. Nobody may be there to use or release them, so they expire early.
     are_brief: bool,
+    /// Whether earlier claims of the transaction have expired.
+    are_extended: bool,
+}
+
+impl Owned {
+    fn renew<L, E>(&mut self, context: &Context<'_, L, E>) {
+        let timeout = context.settings.raft.election_timeout;
+        let usual = timeout + CLAIM_TRIPS * context.settings.round_trip;
+        let lifetime = if self.are_extended { usual.max(EXTENDED_TIMEOUTS * timeout) } else { usual };
+        self.expires = context.now.time + lifetime;
+    }
 }
 
 impl Claims {
@@ -62,7 +81,10 @@ impl Claims {
         if self.bytes >= MAX_BYTES || self.table.is_full_for(accesses) {
             return false;
         }
-        let own = self.by_owner.entry(owner).or_default();
+        let own = self.by_owner.entry(owner).or_insert_with(|| Owned {
+            are_extended: self.expired.contains(&owner) && !planted(Canary::ClaimNotExtended),
+            ..Owned::default()
+        });
         let mut renews = std::mem::take(&mut own.are_brief);
         for access in accesses.iter().map(Access::detached) {
             if self.table.insert(owner, &access) {
@@ -72,15 +94,14 @@ impl Claims {
             }
         }
         if renews {
-            own.expires = context.now.time
-                + context.settings.raft.election_timeout
-                + CLAIM_TRIPS * context.settings.round_trip;
+            own.renew(context);
         }
         true
     }
 
-    pub(super) fn renew(&mut self, owner: Priority, until: Time) {
-        self.by_owner.entry(owner).and_modify(|own| own.expires = until);
+    /// Gives the claims of a transaction their full time again.
+    pub(super) fn renew<L, E>(&mut self, context: &Context<'_, L, E>, owner: Priority) {
+        self.by_owner.entry(owner).and_modify(|own| own.renew(context));
     }
 
     fn release(&mut self, owner: Priority) {
@@ -93,8 +114,15 @@ impl Claims {
     /// Ends the claims that have expired, and returns the number of their owners.
     pub(super) fn expire(&mut self, now: Time) -> u64 {
         let expired = self.by_owner.iter().filter(|(_, own)| own.expires <= now);
-        let owners: Vec<_> = expired.map(|(owner, _)| *owner).collect();
-        owners.iter().for_each(|owner| self.release(*owner));
+        let owners: Vec<_> = expired.map(|(owner, own)| (*owner, own.are_brief)).collect();
+        // The oldest transactions are forgotten last.
+        for &(owner, were_brief) in owners.iter().rev() {
+            self.release(owner);
+            if !were_brief {
+                self.expired.push_front(owner);
+                self.expired.truncate(MAX_EXPIRED);
+            }
+        }
         owners.len() as u64
     }
 

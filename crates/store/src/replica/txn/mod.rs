@@ -113,8 +113,8 @@ impl Replica {
         own.due = now + context.settings.raft.heartbeat;
         // Time that is spent waiting here does not count against a claim.
         for owner in own.waiters.priorities().chain(own.undecided.values().map(|of| of.priority)) {
-            own.claims.renew(owner, now + context.settings.raft.election_timeout);
-            own.wanted.renew(owner, now + context.settings.raft.election_timeout);
+            own.claims.renew(context, owner);
+            own.wanted.renew(context, owner);
         }
         out.transactions.claims_expired += own.claims.expire(now);
         own.wanted.expire(now);
