@@ -172,6 +172,8 @@ canaries::canaries! {
     SplitDuringChange,
     /// The size of a range still counts what a sweep has removed.
     SizeKeepsGarbage,
+    /// A stall during background work is followed by a pause of many times its length.
+    PauseUnbounded,
     /// The size of a range still counts what a compaction has dropped.
     SizeKeepsDropped,
     /// Each half of a split inherits the size of the other one.

@@ -5,13 +5,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use store::replica::Pause;
 use walkdir::WalkDir;
 
 use super::fault::Fault;
 use super::space::free_bytes;
 
-/// The time between two measurements: at least this long, and so many times as long as the last one took.
-const PAUSE: (Duration, u32) = (Duration::from_secs(5), 200);
+/// The time between two measurements, and its minimum.
+const PAUSE: Pause = Pause { multiple: 200, longest: Duration::from_secs(300) };
+const SHORTEST_PAUSE: Duration = Duration::from_secs(5);
 /// The unit in which file systems report the space of a file, in bytes.
 const BLOCK: u64 = 512;
 
@@ -33,7 +35,7 @@ impl Capacity {
     pub(super) fn measure(&mut self, data: &Path) -> Result<u64, Fault> {
         let begun = Instant::now();
         let bytes = used_bytes(data).saturating_add(free_bytes(data)?);
-        self.due = begun + PAUSE.0.max(PAUSE.1 * begun.elapsed());
+        self.due = begun + PAUSE.after(begun.elapsed()).max(SHORTEST_PAUSE);
         Ok(bytes)
     }
 }

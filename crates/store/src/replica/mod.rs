@@ -24,6 +24,7 @@
 //!   snapshots   Snapshots: those that are sent and received
 //!   gc          Gc: MVCC garbage collection, and the expiry of sessions and holds
 //!   sweeping    Sweeping: when a sweep for garbage is worth its cost
+//!   pause       Pause: how long background work rests
 //!   tick        timers and periodic maintenance
 //! ```
 
@@ -38,6 +39,7 @@ mod leadership;
 mod leases;
 mod liveness;
 mod oracle;
+mod pause;
 mod peers;
 mod requests;
 mod reshape;
@@ -55,6 +57,7 @@ pub use error::{ExitCode, StoreFault};
 pub(crate) use home::has_proved_fit;
 pub(crate) use key_owners::KeyOwners;
 pub(crate) use oracle::Spares;
+pub use pause::Pause;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
 pub(crate) use reshape::SplitChild;

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use raft::Time;
 
+use super::Pause;
 use crate::range::gc::Sweep;
 use crate::types::Timestamp;
 
 /// A sweep is needed once one part in so many of the range is expected to be garbage.
 const GARBAGE_PART: usize = 5;
-/// The least time between two sweeps that are not needed, as a multiple of their duration.
-const PAUSE: u32 = 10;
+/// The least time between two sweeps that are not needed.
+const PAUSE: Pause = Pause { multiple: 10, longest: Duration::from_secs(3_600) };
 /// A sweep that removes less than one part in so many of the range was not worth it.
 const WORTHWHILE_PART: usize = 64;
 /// The changes of one retention time are counted in this many periods.
@@ -208,7 +209,7 @@ impl Sweeping {
             Some(from) => self.running = Some(Running { from, ..sweep }),
             None => {
                 (self.last, self.done) = (sweep.tally, sweep.threshold);
-                self.ended = Some((now, PAUSE * now.since(sweep.begun)));
+                self.ended = Some((now, PAUSE.after(now.since(sweep.begun))));
             }
         }
         self.running.is_some()

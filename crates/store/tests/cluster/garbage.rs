@@ -138,6 +138,27 @@ fn writers_cannot_outrun_garbage_collection() {
     assert!(versions < retained * 3 / 2, "{versions} versions, of which {retained} must be kept");
 }
 
+#[test]
+fn a_sweep_goes_on_soon_after_a_stall() {
+    const KEYS: usize = 100;
+    catches(Canary::PauseUnbounded, || {
+        let mut world = one_node(25, |settings| settings.sweep_versions = 2);
+        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        for key in (0..2 * KEYS).map(|turn| turn % KEYS) {
+            world.done(put(&key.to_string(), "v"));
+        }
+        // The stall begins right after a step, so it counts as part of that.
+        let has_stepped = (0..10_000).any(|_| {
+            world.pass(20_000);
+            versions(&world) < 2 * KEYS
+        });
+        assert!(has_stepped && versions(&world) > KEYS);
+        world.pass(3_600_000_000);
+        (0..1_500).for_each(|_| world.pass(20_000));
+        assert_eq!(versions(&world), KEYS);
+    });
+}
+
 /// A burst of removals would make RocksDB compact early.
 #[test]
 fn removals_keep_the_pace_of_the_writers() {

@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use store::replica::Pause;
+
 use super::garbage::is_short;
 use super::{compact_options, pacing};
 use crate::disk::Cause;
@@ -21,9 +23,9 @@ const IDLE: (u64, Duration) = (3_000, Duration::from_secs(30));
 const USUAL_COST: u64 = 1;
 const IDLE_COST: u64 = 8;
 const SHORT_COST: u64 = 50;
-/// The pause after a compaction, as a multiple of its duration, unless the database is idle. What a removal frees is
-/// only an estimate, so writers could otherwise keep these compactions going for nothing.
-const PAUSE: u32 = 10;
+/// The pause after a compaction, unless the database is idle. What a removal frees is only an estimate, so writers could
+/// otherwise keep these compactions going for nothing.
+const PAUSE: Pause = Pause { multiple: 10, longest: Duration::from_secs(600) };
 
 /// Runs one early compaction at a time.
 pub(super) struct EarlyCompactions {
@@ -97,7 +99,7 @@ impl EarlyCompactions {
                 return Instant::now();
             }
             pacing::at_full_speed(compact);
-            Instant::now() + PAUSE * begun.elapsed()
+            Instant::now() + PAUSE.after(begun.elapsed())
         };
         let thread = thread::Builder::new().name("compaction".into()).spawn(compact);
         thread

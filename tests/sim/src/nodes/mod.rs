@@ -100,6 +100,7 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::BusyDiskSeemsStalled,
     Canary::BlockedPartUnreported,
     Canary::ClaimNotExtended,
+    Canary::PauseUnbounded,
     Canary::DropsBeforeMergeFlushed,
     Canary::DropsBelowLock,
     Canary::ClosesUnconfirmed,

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use raft::{RangeId, Time};
 
-use crate::replica::{Settings, SweepPriority};
+use crate::replica::{Pause, Settings, SweepPriority};
 
-/// The pause after a step, as a multiple of its duration. The duration includes the work that was done alongside, so
-/// that removal slows down when the disk is slow or the node is busy.
-const PAUSE: u32 = 4;
+/// The pause after a step. Its duration includes the work that was done alongside, so that removal slows down when the
+/// disk is slow or the node is busy.
+const PAUSE: Pause = Pause { multiple: 4, longest: Duration::from_secs(4) };
 /// What each applied change adds to the balance.
 const FEE: isize = 20;
 /// The price of a version that is examined for garbage. A change pays for four, so sweeps keep up once a quarter of what
@@ -144,7 +144,7 @@ impl Sweeps {
     /// Notes the end of a step, and schedules the next one after a pause of at least `least`.
     fn pause(&mut self, now: Time, least: Duration) {
         if let Some(stepped) = self.stepped.take() {
-            self.due = now + least.max(PAUSE * now.since(stepped));
+            self.due = now + least.max(PAUSE.after(now.since(stepped)));
         }
     }
 }
