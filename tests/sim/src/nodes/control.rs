@@ -41,7 +41,10 @@ impl World {
                 ControlMessage::Relayed { to, envelope: inner }
                     if *to == envelope.envelope.header.to.node =>
                 {
-                    if let Ok(inner) = NodeEnvelope::decode(inner.clone()) {
+                    if let Ok(inner) = NodeEnvelope::decode(inner.clone())
+                        && let Some(store) = &state.store
+                        && store.takes_relayed_from(inner.envelope.header.from.node)
+                    {
                         self.control_received(host, &inner);
                     }
                 }

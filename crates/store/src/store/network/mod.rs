@@ -29,6 +29,13 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.links.detours().map(|(far, via)| (far, via.node)).collect()
     }
 
+    /// Returns whether this node takes the envelopes of `sender` by way of another node. No certificate vouches for
+    /// them, so nobody may speak for a node that can speak for itself.
+    #[must_use]
+    pub fn takes_relayed_from(&self, sender: NodeId) -> bool {
+        sender != self.membership.node() && !self.links.is_linked(sender)
+    }
+
     /// Returns whether a node is known to be a member with this disk. Only those may pass on what others have sent.
     fn is_member(&self, Peer { node, disk, .. }: Peer) -> bool {
         self.replicas.target(node) == Some(Target { node, disk })
@@ -82,9 +89,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 .control_messages
                 .extend(target.map(|target| (target, ControlMessage::Relayed { to, envelope })));
         } else if let Ok(mut opened) = NodeEnvelope::decode(envelope) {
-            // No certificate vouches for the first sender. Nobody may speak for a node that can speak for itself.
-            let sender = opened.envelope.header.from.node;
-            if sender == to || self.links.is_linked(sender) {
+            if !self.takes_relayed_from(opened.envelope.header.from.node) {
                 return;
             }
             opened.control_messages.retain(|control| !control.is_direct());
