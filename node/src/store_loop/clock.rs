@@ -1,6 +1,6 @@
 //! The clocks of the machine.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use raft::Time;
 use rustix::time::{ClockId, Timespec, clock_gettime};
@@ -16,7 +16,8 @@ const SHIFT: u64 = 1 << 62;
 #[must_use]
 pub fn now() -> Now {
     let time = Time::from_nanos(unslewed(|clock| nanos(clock_gettime(clock))));
-    let wall = duration(clock_gettime(ClockId::Realtime));
+    // By way of the C library, so that tests can shift it with libfaketime.
+    let wall = UNIX_EPOCH.elapsed().unwrap_or_default();
     Now { time, wall_millis: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX) }
 }
 

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod etcd;
+mod faketime;
 mod http;
 mod members;
 mod placement;
@@ -19,6 +20,7 @@ mod tool;
 
 pub use cluster::Cluster;
 pub use etcd::Etcd;
+pub use faketime::faketime;
 pub use http::get;
 pub use network;
 pub use placement::Shares;

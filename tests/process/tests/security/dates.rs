@@ -10,7 +10,7 @@ use proto::admin::v1::{AccessMode, TlsMode, TransferLeadershipRequest};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::kv_client::KvClient;
-use testing::{Cluster, Options, wait_until};
+use testing::{Cluster, Options, faketime, wait_until};
 use time::Duration;
 
 use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
@@ -86,21 +86,12 @@ async fn a_member_warns_before_its_certificate_expires_and_an_expired_caller_is_
 #[tokio::test]
 async fn a_leader_whose_clock_jumps_a_year_accepts_certificates_and_tokens() {
     let mut site = Site::start(3, &[]).await;
-    let libraries =
-        fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path()).chain(["/usr/lib".into()]);
-    let library =
-        libraries.map(|folder| folder.join("faketime/libfaketimeMT.so.1")).find(|path| path.exists());
-    let (library, offset) = (library.expect("libfaketime is missing: run dev/setup"), site.path("offset"));
+    let offset = site.path("offset");
     replace(&offset, "+0");
     let node = site.cluster.node_mut(1);
-    node.options.environment = [
-        ("LD_PRELOAD", library.to_str().unwrap()),
-        ("FAKETIME_TIMESTAMP_FILE", offset.to_str().unwrap()),
-        ("FAKETIME_NO_CACHE", "1"),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-    ]
-    .map(|(name, value)| (name.to_owned(), value.to_owned()))
-    .into();
+    let variables = [("FAKETIME_TIMESTAMP_FILE", offset.to_str().unwrap()), ("FAKETIME_NO_CACHE", "1")];
+    node.options.environment = faketime();
+    node.options.environment.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
     node.stop().await;
     node.start();
     node.wait_live().await;
@@ -117,6 +108,8 @@ async fn a_leader_whose_clock_jumps_a_year_accepts_certificates_and_tokens() {
     let token = site.issuer.token(after(600), &[]);
     for jump in ["+366d", "-366d"] {
         replace(&offset, jump);
+        let has_jumped = async || site.cluster.nodes[0].status().await.filter(|of| of.skewed_clocks == [1]);
+        wait_until("the clock of node 1 is wrong", has_jumped).await;
         for node in &site.cluster.nodes {
             let kv = |tls| KvClient::new(channel(node.client_address(), Some(tls)));
             kv(&certified).get(get("app/k")).await.unwrap();
