@@ -44,8 +44,9 @@ pub fn restorable(catalog: &Catalog, cluster: Option<&str>) -> (Object, String) 
         Object::default().with("from", from.to_string()).with("to", to.to_string())
     };
     let latest = catalog.latest(cluster);
+    // Not the highest time, which may be from a wrong clock.
     let verified =
-        branches.iter().flat_map(|branch| &branch.bases).filter_map(|base| verified(base.layer)).max();
+        branches.iter().flat_map(|branch| &branch.bases).rev().find_map(|base| verified(base.layer));
     let object = Object::default()
         .with("restorable", Value::from_iter(newest.iter().map(interval)))
         .with("ambiguous", latest.is_err() && !branches.is_empty())

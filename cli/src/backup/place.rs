@@ -58,7 +58,7 @@ impl From<Error> for Failure {
                 cause.downcast().map_or_else(|other| Failure::Unavailable(other.to_string()), |own| *own)
             }
             Error::Setting(_) | Error::NoChoice(_) | Error::Occupied(_) => Failure::Usage(error.to_string()),
-            Error::Storage { .. } | Error::Object { .. } | Error::Unreadable(_) => {
+            Error::Storage { .. } | Error::Object { .. } | Error::Unreadable(_) | Error::ClockSkew { .. } => {
                 Failure::Local(error.to_string())
             }
             Error::TooOld | Error::BookmarkEnded | Error::Contended(_) => {

@@ -104,6 +104,7 @@ impl Cluster for Source {
             layout: status.layout.unwrap_or_default(),
             policy: policy.policy.filter(|_| policy.status.is_some_and(|status| status.policy_version > 0)),
             bookmarks: status.bookmarks,
+            time: status.clock_millis.map(Time),
         })
     }
 

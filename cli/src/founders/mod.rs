@@ -7,6 +7,8 @@ mod node;
 pub use load::ATTEMPTS;
 pub use node::Founder;
 
+use backup::Time;
+use backup::worker::MAX_CLOCK_SKEW;
 use founding::plan::Beginning;
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::{BeginFoundingRequest, FoundingPlan, NodeState, OpenRequest};
@@ -15,6 +17,18 @@ use crate::admin::call::patiently;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::wall_time;
+
+/// Fails if the clock of this machine is ahead of those of all nodes. It sets the first timestamp of the new cluster, and
+/// timestamps never go back.
+pub fn check_clock(nodes: &[Founder]) -> Result<(), Failure> {
+    let Some(lead) =
+        nodes.iter().filter_map(|node| node.clock_lead).min().filter(|lead| *lead > MAX_CLOCK_SKEW)
+    else {
+        return Ok(());
+    };
+    let own = wall_time();
+    Err(backup::Error::ClockSkew { own, cluster: Time(own.0.saturating_sub(lead)) }.into())
+}
 
 /// Chooses what is new about a cluster.
 pub fn beginning(clock_above: Option<u64>) -> Beginning {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use backup::Time;
 use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::founding_client::FoundingClient;
 use proto::admin::v1::{HaltRequest, NodeStatusResponse, ReleaseRequest, SurveyRequest, SurveyResponse};
@@ -10,6 +11,7 @@ use tonic::{Code, Response, Status};
 use crate::admin::call::{Node, detail, patiently, reach, refusal};
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
+use crate::wall_time;
 
 /// How long a node may take to start again, at least.
 const RESTART: Duration = Duration::from_secs(60);
@@ -20,6 +22,8 @@ pub struct Founder {
     pub endpoint: String,
     /// Its status when it was last asked.
     pub status: NodeStatusResponse,
+    /// How far the clock of this machine was ahead of the node's at first, in milliseconds.
+    pub(super) clock_lead: Option<u64>,
     pub(super) patience: Duration,
     admin: Node,
     founding: FoundingClient<Channel>,
@@ -27,11 +31,13 @@ pub struct Founder {
 
 impl Founder {
     pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
+        let Time(asked) = wall_time();
         let (admin, status) = reach(endpoint, dialer).await?;
         let founding =
             FoundingClient::new(dialer.unhurried(endpoint)?).max_decoding_message_size(MESSAGE_BYTES);
         Ok(Self {
             endpoint: endpoint.to_owned(),
+            clock_lead: status.clock_millis.map(|clock| asked.saturating_sub(clock)),
             status,
             patience: dialer.timeout.max(RESTART),
             admin,

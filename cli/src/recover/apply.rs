@@ -12,7 +12,9 @@ use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
+use crate::founders::{
+    Founder, Founders, beginning, check_clock, left_halted, stored_plan, wait_until_serving,
+};
 use crate::output::{Format, Object, ids};
 
 #[derive(ClapArgs, Debug)]
@@ -81,6 +83,7 @@ impl Apply {
     async fn halt(&self, survivors: &mut Survivors) -> Result<FoundingPlan, Failure> {
         let shown = survivors.assess().await?;
         self.check(&shown)?;
+        check_clock(&survivors.nodes)?;
         self.plan(&shown, survivors)?;
         try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
         let assessment = survivors.assess().await.map_err(left_halted)?;

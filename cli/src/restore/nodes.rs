@@ -17,7 +17,9 @@ use crate::admin::bootstrap::peer_address;
 use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
+use crate::founders::{
+    Founder, Founders, beginning, check_clock, left_halted, stored_plan, wait_until_serving,
+};
 use crate::output::{Object, progress, tell};
 use crate::values;
 
@@ -71,6 +73,7 @@ pub(super) async fn restore(
             return Ok(result(&nodes[0].status.cluster_id, &chain, "was already restored from"));
         }
         None => {
+            check_clock(&nodes)?;
             let of_cluster = catalog.layers.iter().filter(|of| of.cluster_id == own.cluster_id);
             // Clients may have used a cluster that was restored from the same backup before.
             let revisions = catalog.layers.iter().filter_map(|layer| layer.etcd_revision);

@@ -2,10 +2,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use testing::{Cluster, NodeProcess, Options, S3, Signal, signal, wait_until};
+use testing::{Cluster, NodeProcess, Options, S3, Signal, faketime, signal, wait_until};
 
 use crate::ranges::listed;
-use crate::{begin, command, end, kvctl, kvctl_with, next_line};
+use crate::{Printed, begin, command, end, kvctl, kvctl_with, next_line};
+
+pub const WRONG_CLOCK: &str = "correct the clock that is wrong";
 
 /// A folder for a place, and for other files.
 pub struct Folder(TempDir);
@@ -160,4 +162,52 @@ async fn a_gap_is_reported_and_old_layers_are_pruned() {
         "layers deleted: 1\n"
     );
     assert_eq!(restored(&[place]).await, contents(nodes));
+}
+
+/// Runs kvctl with a clock that is off by so much, such as `+30d`.
+pub fn with_clock(error: &str, nodes: &[NodeProcess], arguments: &[&str]) -> Printed {
+    end(command(nodes, arguments).envs(faketime()).env("FAKETIME", error).spawn().unwrap())
+}
+
+#[tokio::test]
+async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
+    let (cluster, folder) = (Cluster::start(1, Options::default()).await, Folder::new());
+    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
+    let backup = ["backup", place, "--base", "--keep-for", "7d", "-o", "json"];
+    let mut states = Vec::new();
+    for error in ["+30d", "-5m"] {
+        fill(nodes, "a", error);
+        with_clock(error, nodes, &backup).fails(5, WRONG_CLOCK);
+        states.push((kvctl(nodes, &backup).json("time"), contents(nodes)));
+        with_clock(error, nodes, &["backup", "verify", place]).success();
+        with_clock(error, nodes, &["backup", "prune", place, "--keep-for", "7d"]).success();
+    }
+    for (time, keys) in states {
+        assert_eq!(restored(&[place, "--at", time.as_str().unwrap()]).await, keys, "{time}");
+    }
+    let summary = kvctl(nodes, &["backup", "list", place, "-o", "json"]).summary();
+    assert!(
+        summary["verified"].as_str().unwrap() < summary["restorable"][0]["to"].as_str().unwrap(),
+        "{summary}"
+    );
+
+    let empty = Cluster::empty(1, Options::default()).await;
+    with_clock("+30d", &empty.nodes, &["restore", place]).fails(5, WRONG_CLOCK);
+    with_clock("-5m", &empty.nodes, &["restore", place]).success();
+}
+
+#[tokio::test]
+async fn a_leader_with_a_wrong_clock_stops_no_backup() {
+    let (mut cluster, folder) = (Cluster::start(3, Options::default()).await, Folder::new());
+    let node = cluster.node_mut(1);
+    node.options.environment = faketime();
+    node.options.environment.push(("FAKETIME".to_owned(), "+30d".to_owned()));
+    node.stop().await;
+    node.start();
+    wait_until("node 1 leads, and knows that its clock is wrong", async || {
+        kvctl(&cluster.nodes, &["admin", "transfer", "1"]);
+        Some(cluster.leader().await).filter(|leader| leader.node == 1 && leader.skewed_clocks == [1])
+    })
+    .await;
+    kvctl(&cluster.nodes, &["backup", &folder.path("place")]).success();
 }

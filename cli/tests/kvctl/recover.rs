@@ -7,7 +7,7 @@ use proto::admin::v1::{
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
-use crate::backup::{contents, fill, filled};
+use crate::backup::{WRONG_CLOCK, contents, fill, filled, with_clock};
 use crate::ranges::ranges;
 use crate::{begin, kvctl};
 
@@ -53,7 +53,9 @@ async fn one_survivor_of_three_becomes_a_cluster_again() {
 
     let (summary, hash) = plan(survivor, "2,3");
     assert_eq!((&summary["intact"], &summary["lost"]), (&0.into(), &0.into()));
-    let apply = || kvctl(survivor, &["recover", "apply", &hash, "--timeout", "2s"]);
+    let arguments = ["recover", "apply", &hash, "--timeout", "2s"];
+    with_clock("+30d", survivor, &arguments).fails(5, WRONG_CLOCK);
+    let apply = || kvctl(survivor, &arguments);
     assert!(apply().success().contains(" was recovered, members: 1\n"));
     assert!(apply().success().contains(" was already recovered"));
     // A write that got no answer may take effect.

@@ -29,6 +29,10 @@ canaries::canaries! {
     DeadWorkerWrites,
     /// A layer copies the etcd keyspace although an import has replaced it since the announcement.
     CopiesLaterImport,
+    /// A layer gets its time from a clock that disagrees with the cluster's.
+    ClockUnchecked,
+    /// A clock that is far ahead ends the retention of all layers.
+    FastClockPrunes,
 }
 
 canaries::planting!();

@@ -2,6 +2,7 @@
 
 use thiserror::Error;
 
+use crate::Time;
 use crate::storage::Flaw;
 
 /// Why a backup or a restore has failed.
@@ -45,6 +46,14 @@ pub enum Error {
     /// Another worker has got in between.
     #[error("another worker keeps changing {0}: stop one of them")]
     Contended(&'static str),
+    /// Nobody can tell which of two clocks is wrong.
+    #[error("it is {own} on this machine, but {cluster} in the cluster: correct the clock that is wrong")]
+    ClockSkew {
+        /// The time on this machine.
+        own: Time,
+        /// The time in the cluster.
+        cluster: Time,
+    },
     /// The keys that an import would write are in use.
     #[error("{0}")]
     Occupied(&'static str),

@@ -12,11 +12,21 @@ const HOUR: u64 = 3_600_000;
 const UNFINISHED: u64 = 7 * 24 * HOUR;
 /// How long the parts of a folded layer stay after its end, in milliseconds. A restore may be reading them.
 const FOLDED: u64 = 3 * HOUR;
+/// How far ages are counted past the newest layer, in milliseconds.
+const PAST_NEWEST: u64 = HOUR;
+
+/// Returns the time from which ages count back. The clock may be far ahead, and nothing that is deleted comes back.
+fn present(catalog: &Catalog, Time(now): Time) -> u64 {
+    let newest = catalog.layers.iter().map(|layer| layer.wall_millis).max();
+    let newest = newest.filter(|_| !planted(Canary::FastClockPrunes));
+    newest.map_or(now, |newest| now.min(newest.saturating_add(PAST_NEWEST)))
+}
 
 /// Returns the layers that are no longer needed, oldest first. Without `keep_for`, every state stays restorable.
-fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Vec<Folder> {
+fn expired(catalog: &Catalog, now: Time, keep_for: Option<Duration>) -> Vec<Folder> {
+    let present = present(catalog, now);
     let cutoff = keep_for
-        .map_or(0, |keep_for| now.saturating_sub(keep_for.as_millis().try_into().unwrap_or(u64::MAX)));
+        .map_or(0, |keep_for| present.saturating_sub(keep_for.as_millis().try_into().unwrap_or(u64::MAX)));
     let is_before = |base: &Layer| base.wall_millis <= cutoff;
     let (branches, mut kept) = (catalog.branches(), BTreeSet::new());
     // However long backups have been failing, the last good one stays.
@@ -34,12 +44,12 @@ fn expired(catalog: &Catalog, Time(now): Time, keep_for: Option<Duration>) -> Ve
     let verified = catalog.bases().rfind(|base| base.verification.is_some());
     kept.extend(last_before.into_iter().chain(verified).map(|base| &base.id));
     let parts = catalog.folded().into_iter();
-    let parts = parts.filter(|(_, whole)| whole.wall_millis + FOLDED > now && kept.contains(&whole.id));
+    let parts = parts.filter(|(_, whole)| whole.wall_millis + FOLDED > now.0 && kept.contains(&whole.id));
     kept.extend(parts.map(|(part, _)| &part.id).collect::<Vec<_>>());
 
     let layers = catalog.layers.iter().filter(|layer| !kept.contains(&layer.id));
     let unfinished =
-        catalog.unfinished.iter().filter(|(_, modified)| modified.saturating_add(UNFINISHED) < now);
+        catalog.unfinished.iter().filter(|(_, modified)| modified.saturating_add(UNFINISHED) < present);
     layers.map(Layer::folder).chain(unfinished.map(|(folder, _)| folder.clone())).collect()
 }
 
@@ -62,7 +72,8 @@ async fn readable_catalog(storage: &Storage, cluster_id: &str) -> Result<Catalog
     }
 }
 
-/// Deletes what is not needed to restore any state of the last `keep_for`. Returns the layers that were deleted.
+/// Deletes what is not needed to restore any state of the last `keep_for`, which ends at most an hour after the
+/// newest layer. Returns the layers that were deleted.
 ///
 /// # Errors
 /// The storage has refused a call. Or a manifest cannot be read, so that nobody knows which layers it needs.
@@ -85,6 +96,6 @@ pub async fn prune(
     for folder in &expired {
         storage.delete(folder).await?;
     }
-    storage.delete_half_written(cluster_id, Time(now.0.saturating_sub(UNFINISHED))).await?;
+    storage.delete_half_written(cluster_id, Time(present(&catalog, now).saturating_sub(UNFINISHED))).await?;
     Ok(expired)
 }

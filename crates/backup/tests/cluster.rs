@@ -26,6 +26,8 @@ const RETENTION: u64 = 600_000;
 struct State {
     rng: StdRng,
     wall_millis: u64,
+    /// How far the clock of the worker is ahead, in milliseconds.
+    clock_error: i64,
     clock: u64,
     threshold: u64,
     /// Every version that was ever written, oldest first.
@@ -104,6 +106,7 @@ impl Model {
         let mut state = State {
             rng,
             wall_millis: 1_700_000_000_000,
+            clock_error: 0,
             clock: 0,
             threshold: 0,
             history,
@@ -134,7 +137,12 @@ impl Model {
         (0..10).for_each(|_| self.state.borrow_mut().pass(millis / 10));
     }
 
-    /// Sets the clock of the worker, which no longer agrees with the timestamps.
+    /// Sets the clock of the worker so many milliseconds ahead of the cluster's.
+    pub fn set_clock_error(&self, millis: i64) {
+        self.state.borrow_mut().clock_error = millis;
+    }
+
+    /// Sets the clocks of the cluster and the worker, which no longer agree with the timestamps.
     pub fn set_wall_time(&self, Time(millis): Time) {
         self.state.borrow_mut().wall_millis = millis;
     }
@@ -184,13 +192,17 @@ impl Model {
 
 impl Cluster for Model {
     fn wall_time(&self) -> Time {
-        Time(self.state.borrow().wall_millis)
+        let state = self.state.borrow();
+        Time(state.wall_millis.strict_add_signed(state.clock_error))
     }
 
     async fn about(&self) -> Result<About, Error> {
         let cluster_id = CLUSTER_ID.to_owned();
-        self.call(|state| Ok(About { cluster_id, bookmarks: state.bookmarks.clone(), ..About::default() }))
-            .await
+        self.call(|state| {
+            let (bookmarks, time) = (state.bookmarks.clone(), Some(Time(state.wall_millis)));
+            Ok(About { cluster_id, bookmarks, time, ..About::default() })
+        })
+        .await
     }
 
     async fn split_keys(&self) -> Result<Vec<SplitKey>, Error> {

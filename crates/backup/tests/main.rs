@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod bucket;
+mod clocks;
 mod cluster;
 mod folds;
 mod histories;
@@ -44,6 +45,7 @@ async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
             places::check_fork(seed).await?;
             places::check_swapped_files(seed).await?;
             rot::check_replaced_manifest(seed).await?;
+            clocks::check(seed).await?;
             import::check(seed).await?;
             histories::check(seed).await
         };

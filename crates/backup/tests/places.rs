@@ -29,7 +29,7 @@ pub async fn take(cluster: &Model, storage: &Storage, wanted: Wanted) -> Result<
     Ok(report.layers.pop().unwrap())
 }
 
-async fn restored(storage: &Storage, at: At, layer: Option<&Manifest>) -> Result<Keys, Error> {
+pub async fn restored(storage: &Storage, at: At, layer: Option<&Manifest>) -> Result<Keys, Error> {
     let (mut catalog, layer) = (storage.catalog(None).await?, layer.map(|layer| layer.layer.clone()));
     restore(storage, &catalog.choose(storage, &Choice { at, cluster: None, layer }).await?).await
 }
@@ -127,7 +127,7 @@ async fn the_newest_base_and_the_newest_verified_one_outlast_any_retention() {
         bucket.objects.put(&path.into(), "mine".into()).await.unwrap();
     }
     let later = Time(cluster.wall_time().0 + 365 * DAY);
-    prune(&storage, CLUSTER_ID, later, Some(Duration::from_millis(DAY))).await.unwrap();
+    prune(&storage, CLUSTER_ID, later, Some(Duration::from_secs(60))).await.unwrap();
     let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().layers;
     assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.id)), [&bases[1].layer, &bases[3].layer]);
     assert_eq!((bucket.paths(&foreign).await.len(), bucket.paths("notes.txt").await.len()), (1, 1));
@@ -139,7 +139,7 @@ async fn what_a_killed_writer_leaves_in_a_folder_is_pruned_after_a_week() {
     let storage =
         Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
     let base = take(&cluster, &storage, Wanted::Base).await.unwrap();
-    let (now, root) = (cluster.wall_time().0 + 30 * DAY, place.path().join(CLUSTER_ID));
+    let (now, root) = (cluster.wall_time().0, place.path().join(CLUSTER_ID));
     let leave = |layer: &str, name: &str, days: u64| {
         fs::create_dir_all(root.join(layer)).unwrap();
         let path = root.join(layer).join(name);
@@ -153,8 +153,10 @@ async fn what_a_killed_writer_leaves_in_a_folder_is_pruned_after_a_week() {
     let gone = [leave(&base.layer, "1.rows#1", 8), leave(&killed, "2.rows#12", 8), root.join(&killed)];
     let kept =
         [leave(&running, "3.rows#1", 6), leave(&base.layer, "mine#1.txt", 8), leave("mine", "notes#1", 8)];
-    assert_eq!(prune(&storage, CLUSTER_ID, Time(now), None).await.unwrap(), []);
-    assert_eq!((gone.map(|path| path.exists()), kept.map(|path| path.exists())), ([false; 3], [true; 3]));
+    for clock_error in [0, 30 * DAY] {
+        assert_eq!(prune(&storage, CLUSTER_ID, Time(now + clock_error), None).await.unwrap(), []);
+        assert!(!gone.iter().any(|path| path.exists()) && kept.iter().all(|path| path.exists()));
+    }
     assert_eq!(restored(&storage, At::Latest, None).await.unwrap(), cluster.keys_at(base.timestamp));
 }
 

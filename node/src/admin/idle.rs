@@ -7,6 +7,7 @@ use tonic::{Request, Response, Status};
 
 use super::errors;
 use crate::guard::Guard;
+use crate::store_loop::now;
 
 /// Answers calls on a node that runs no store.
 #[derive(Clone, Debug)]
@@ -33,7 +34,8 @@ impl Admin for IdleAdmin {
         _: Request<pb::NodeStatusRequest>,
     ) -> Result<Response<pb::NodeStatusResponse>, Status> {
         let (founds, security) = (self.founds.borrow().clone(), Some(self.guard.status(&self.guard.gate())));
-        Ok(Response::new(pb::NodeStatusResponse { founds, security, ..self.status.clone() }))
+        let clock_millis = Some(now().wall_millis);
+        Ok(Response::new(pb::NodeStatusResponse { founds, security, clock_millis, ..self.status.clone() }))
     }
 
     async fn bootstrap(

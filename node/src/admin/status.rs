@@ -13,7 +13,7 @@ use super::{bookmarks, placement, tolerance};
 use crate::health::{OVERRULED, Readiness};
 use crate::hex;
 use crate::process::{Termination, exit_number};
-use crate::store_loop::SnapshotSummary;
+use crate::store_loop::{SnapshotSummary, now};
 use crate::transport::AddressBook;
 
 /// Returns the status of a running node. `snapshots` may be up to a second old.
@@ -53,6 +53,7 @@ pub fn response(
         bookmarks: status.bookmarks.iter().map(bookmarks::describe).collect(),
         origin: founding_disk::origin(&status.origin),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
+        clock_millis: Some(now().wall_millis),
         ..NodeStatusResponse::default()
     };
     response.set_state(NodeState::Waiting);
@@ -115,6 +116,11 @@ fn add_replica(response: &mut NodeStatusResponse, replica: &ReplicaStatus, addre
     response.configuration_committed = raft.configuration_at.index <= raft.commit;
     response.reserved = raft.configuration.reserved.map_or(0, |reserved| reserved.0);
     response.receiving_snapshot = raft.receiving_snapshot;
+    if raft.role == RoleKind::Leader
+        && let Some((_, offset)) = replica.clocks.iter().find(|(node, _)| *node == raft.node)
+    {
+        response.clock_millis = response.clock_millis.map(|own| own.saturating_sub_signed(*offset));
+    }
     response.skewed_clocks = ids(&replica.skewed);
     response.short_of_space = ids(&replica.short_of_space);
     response.catch_up_stalled = ids(&replica.catch_up_stalled);

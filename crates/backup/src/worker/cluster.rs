@@ -23,6 +23,8 @@ pub struct About {
     pub policy: Option<Policy>,
     /// Its bookmarks.
     pub bookmarks: Vec<Bookmark>,
+    /// The time on its clocks. Older versions do not report it.
+    pub time: Option<Time>,
 }
 
 /// Some versions, and how far they are complete.

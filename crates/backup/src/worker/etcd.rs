@@ -29,6 +29,7 @@ impl<C: Cluster> Worker<'_, C> {
     pub(super) async fn next_layer(&self) -> Result<Part, Error> {
         let reached = self.etcd_revision().await?;
         let next = self.present().await?;
+        self.check_time(&next).await?;
         let state = self.etcd_at(next.timestamp, reached).await?.ok_or(Error::TooOld)?;
         Ok(Part { etcd_revision: state.revision, ..next })
     }

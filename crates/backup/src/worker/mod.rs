@@ -34,6 +34,8 @@ use marks::{Mark, end_of};
 
 /// How often a run starts over, because another worker has moved a bookmark or because it has ended.
 const ATTEMPTS: usize = 20;
+/// If the clock of this machine and that of a cluster differ by more than this, one of them is wrong. In milliseconds.
+pub const MAX_CLOCK_SKEW: u64 = 60_000;
 
 /// What a run takes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -147,6 +149,18 @@ impl<'a, C: Cluster> Worker<'a, C> {
     async fn present(&self) -> Result<Part, Error> {
         let Time(wall_millis) = self.cluster.wall_time();
         Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await?, etcd_revision: 0 })
+    }
+
+    /// Fails unless the cluster confirms the time of a new layer. Restores and retention rely on it, and it cannot be
+    /// corrected later. The layer's timestamp is no help: it can run ahead, and an idle cluster gives an old one.
+    async fn check_time(&self, next: &Part) -> Result<(), Error> {
+        let Some(cluster) = self.cluster.about().await?.time else { return Ok(()) };
+        let latest = self.cluster.wall_time().0 + MAX_CLOCK_SKEW;
+        let agrees = (next.wall_millis.saturating_sub(MAX_CLOCK_SKEW)..=latest).contains(&cluster.0);
+        if agrees || planted(Canary::ClockUnchecked) {
+            return Ok(());
+        }
+        Err(Error::ClockSkew { own: Time(next.wall_millis), cluster })
     }
 
     /// Completes the base that `mark` announces, or else a new one: at the end of `parent`, or at the present.
