@@ -10,6 +10,9 @@ use crate::api::{Interval, KvBackupSchedule, KvBackupScheduleStatus};
 use crate::objects::labels;
 use crate::workers::{Outcome, Summary};
 
+/// A time that is further ahead comes from a wrong clock. If it were kept, it would silence the alerts until it is past.
+const CLOCK_SKEW_SECONDS: i64 = 600;
+
 /// Returns the run that a pod belongs to.
 pub(super) fn run_of(pod: &Pod) -> Option<Run> {
     let label = pod.labels().get(labels::RUN)?;
@@ -24,13 +27,21 @@ pub(super) fn add(
     pods: &[Pod],
     now: Timestamp,
 ) -> Option<String> {
+    for kept in [&mut status.read_at, &mut status.newest, &mut status.verified, &mut status.last_gap] {
+        kept.take_if(|time| is_ahead(time, now));
+    }
     let mut last: Vec<(Run, Option<String>)> = Vec::new();
     for pod in pods {
         let Some(run) = run_of(pod) else { continue };
         let failure = match Outcome::of(pod, now) {
             Outcome::Running => continue,
+            Outcome::Succeeded(_, at) if is_ahead(&at, now) => Some(format!(
+                "{} has ended in the future, at {}: check the clocks of its machine and of the operator's",
+                run.name(schedule),
+                at.0
+            )),
             Outcome::Succeeded(summary, at) => {
-                note(status, *summary, at);
+                note(status, *summary, at, now);
                 None
             }
             // The log ends only if it cannot begin, and is never done with its last failure.
@@ -43,19 +54,25 @@ pub(super) fn add(
     last.into_iter().find_map(|(_, failure)| failure)
 }
 
-fn note(status: &mut KvBackupScheduleStatus, summary: Summary, at: Time) {
-    let times: Vec<(Time, Time)> = summary.restorable.iter().filter_map(Interval::times).collect();
+fn note(status: &mut KvBackupScheduleStatus, summary: Summary, at: Time, now: Timestamp) {
+    let times = summary.restorable.iter().filter_map(Interval::times);
+    let times: Vec<(Time, Time)> = times.filter(|(_, to)| !is_ahead(to, now)).collect();
     // The intervals show a gap even if no operator saw the run that began after it.
     let gaps = times.windows(2).filter(|pair| pair[0].1 < pair[1].0).map(|pair| pair[1].0.clone());
     let gap = gaps.max().or_else(|| summary.gap.then(|| at.clone()));
     status.last_gap = status.last_gap.take().max(gap.map(whole));
-    status.verified = status.verified.take().max(summary.verified.map(whole));
+    let verified = summary.verified.filter(|time| !is_ahead(time, now));
+    status.verified = status.verified.take().max(verified.map(whole));
     // Of two runs that end within the same second, the one that has seen more counts.
     let newest = times.into_iter().map(|(_, to)| whole(to)).max();
     if (Some(&at), &newest) > (status.read_at.as_ref(), &status.newest) {
         (status.read_at, status.newest) = (Some(at), newest);
         (status.restorable, status.forked) = (summary.restorable, summary.ambiguous);
     }
+}
+
+fn is_ahead(time: &Time, now: Timestamp) -> bool {
+    time.0.as_second() > now.as_second() + CLOCK_SKEW_SECONDS
 }
 
 /// Drops the fraction of a second, which the status would lose.

@@ -52,14 +52,17 @@ pub(super) struct Signer<'a> {
 }
 
 impl Signer<'_> {
-    /// Returns the entries for a certificate. It stays until half of its life is over, or another authority signs.
+    /// Returns the entries for a certificate. It stays until half of its life is over, or another authority signs. One
+    /// that is not valid yet was made while the clock was ahead, and is replaced too.
     pub fn entries(&self, pair: [&'static str; 2], name: &str, purpose: &Purpose) -> Result<Entries, Error> {
         let Self { keyring, trust, found } = self;
         let issuer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
         let signed = found.filter(|found| secret::text(found, ISSUER) == Some(&issuer));
         let fresh = signed.and_then(|found| secret::pair(found, pair)).filter(|pair| {
-            keyring::about(&pair.certificate)
-                .is_some_and(|(_, life)| trust.now < life.issued.midpoint(life.expires))
+            keyring::about(&pair.certificate).is_some_and(|(_, life)| {
+                let begins = life.issued - certificates::EARLIER.whole_seconds();
+                (begins..life.issued.midpoint(life.expires)).contains(&trust.now)
+            })
         });
         let renewed =
             fresh.map_or_else(|| keyring.sign(trust, name, purpose, trust.lifetimes.certificate), Ok)?;
@@ -85,5 +88,33 @@ pub async fn revoke(live: Live<'_>, name: &str) -> Result<(), Error> {
     match live.read::<Secret>(name).await?.filter(|found| live.owns(found)) {
         Some(found) => live.delete(&found).await,
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use certificates::Authority;
+    use k8s_openapi::ByteString;
+    use time::Duration;
+
+    use super::*;
+    use crate::api::KvCluster;
+
+    #[test]
+    fn a_certificate_is_kept_only_during_the_first_half_of_its_life() {
+        let authority = Authority::new("test", Duration::days(3_650)).unwrap();
+        let keyring = Keyring { current: Some(authority.pair().clone()), ..Keyring::default() };
+        let spec = serde_json::from_str(r#"{ "image": "kv-node:1", "storage": { "size": "1Gi" } }"#).unwrap();
+        let trust = input::authorities(&KvCluster::new("kv", spec), &keyring);
+        let entries = |found: Option<&Secret>, seconds: i64| {
+            let trust = &Trust { now: trust.now + seconds, ..trust.clone() };
+            Signer { keyring: &keyring, trust, found }.entries(PAIR, NAME, &Purpose::Client).unwrap()
+        };
+        let first = entries(None, 0);
+        let data = first.iter().map(|(name, text)| ((*name).to_owned(), ByteString(text.clone().into())));
+        let secret = Secret { data: Some(data.collect()), ..Secret::default() };
+        let is_kept = |seconds| entries(Some(&secret), seconds) == first;
+        let life = trust.lifetimes.certificate;
+        assert_eq!([-3_600, -60, life / 3, life * 2 / 3].map(is_kept), [false, true, true, false]);
     }
 }

@@ -122,7 +122,7 @@ impl Held {
             return refused(500, "", &why);
         }
         // Applying the whole status removes the fields that it omits.
-        if patch["status"]["phase"].is_string() {
+        if patch["status"]["phase"].is_string() || patch["kind"] == "KvBackupSchedule" {
             object["status"] = Value::Null;
         }
         // So does applying a StatefulSet, for the affinity, which only the operator sets.

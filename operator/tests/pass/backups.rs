@@ -10,6 +10,7 @@ use operator::workers::tasks;
 use planner::{NodeId, Task};
 use serde_json::{Value, json};
 
+use super::security::edit;
 use super::world::{PODS, World, cluster};
 
 const SCHEDULE: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackupschedules/s";
@@ -127,6 +128,37 @@ async fn the_status_and_the_metrics_show_what_the_runs_have_found() {
     assert_eq!(world.api.changes(), Vec::<String>::new(), "at rest, nothing is written");
     (0..pods.len()).for_each(|at| world.api.remove(&format!("{PODS}/{at}")));
     assert_eq!(pass(&world, &context).await["newest"], time(29), "it outlives the pods");
+}
+
+#[tokio::test]
+async fn times_from_a_clock_that_is_ahead_are_not_kept() {
+    const FUTURE: &str = "2999-01-01T00:00:00Z";
+    let world = World::new().await;
+    let context = context(&world, Some(cluster(json!({}))));
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *" }));
+    let times = |status: &Value| ["readAt", "newest", "verified", "lastGap"].map(|name| status[name].clone());
+    let expected = |minute| [json!(time(minute)), json!(time(minute - 1)), Value::Null, Value::Null];
+
+    let mut ahead = ended("changes", 10, 0, &summary(&[(1, 9)]));
+    ahead["status"]["containerStatuses"][0]["state"]["terminated"]["finishedAt"] = json!(FUTURE);
+    world.api.put(&format!("{PODS}/base"), &ended("base", 5, 0, &summary(&[(1, 4)])));
+    world.api.put(&format!("{PODS}/ahead"), &ahead);
+    let status = pass(&world, &context).await;
+    let message = status["conditions"][0]["message"].as_str().unwrap();
+    assert!(message.starts_with("s-changes has ended in the future"), "{message}");
+    assert_eq!(times(&status), expected(5));
+
+    // The clock of the operator was ahead as well, and the place keeps such times too.
+    edit(&world, SCHEDULE, |schedule| {
+        for name in ["readAt", "newest", "verified", "lastGap"] {
+            schedule["status"][name] = json!(FUTURE);
+        }
+    });
+    let intervals = json!([{ "from": time(1), "to": time(19) }, { "from": FUTURE, "to": FUTURE }]);
+    let found = json!({ "restorable": intervals, "verified": FUTURE }).to_string();
+    world.api.put(&format!("{PODS}/later"), &ended("changes", 20, 0, &found));
+    let status = pass(&world, &context).await;
+    assert_eq!((times(&status), &status["conditions"][0]["reason"]), (expected(20), &json!("Running")));
 }
 
 #[tokio::test]
