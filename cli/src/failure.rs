@@ -17,7 +17,7 @@ Exit codes:
   2  the command or the request is invalid
   3  the cluster cannot serve the request at the moment; nothing was changed
   4  the outcome is unknown (`kvctl settle` finds out), or the change was only made in part
-  5  a file or the terminal cannot be read or written, or an export or a backup is damaged
+  5  a file or the terminal cannot be read or written, an export or a backup is damaged, or a clock is wrong
   6  the administration service refused the change; nothing was changed
   7  the caller lacks a right, or its token is invalid; nothing was changed";
 

@@ -18,12 +18,12 @@ use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::wall_time;
 
-/// Fails if the clock of this machine is ahead of those of all nodes. It sets the first timestamp of the new cluster, and
-/// timestamps never go back.
+/// Fails if the clock of this machine is ahead of the lower median of the nodes' clocks. It sets the first timestamp of
+/// the new cluster, and timestamps never go back.
 pub fn check_clock(nodes: &[Founder]) -> Result<(), Failure> {
-    let Some(lead) =
-        nodes.iter().filter_map(|node| node.clock_lead).min().filter(|lead| *lead > MAX_CLOCK_SKEW)
-    else {
+    let mut leads: Vec<_> = nodes.iter().filter_map(|node| node.clock_lead).collect();
+    leads.sort_unstable();
+    let Some(&lead) = leads.get(leads.len() / 2).filter(|lead| **lead > MAX_CLOCK_SKEW) else {
         return Ok(());
     };
     let own = wall_time();

@@ -169,6 +169,15 @@ pub fn with_clock(error: &str, nodes: &[NodeProcess], arguments: &[&str]) -> Pri
     end(command(nodes, arguments).envs(faketime()).env("FAKETIME", error).spawn().unwrap())
 }
 
+/// Restarts a node with a clock that is a month ahead.
+async fn set_ahead(node: &mut NodeProcess) {
+    node.options.environment = faketime();
+    node.options.environment.push(("FAKETIME".to_owned(), "+30d".to_owned()));
+    node.stop().await;
+    node.start();
+    node.wait_live().await;
+}
+
 #[tokio::test]
 async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
     let (cluster, folder) = (Cluster::start(1, Options::default()).await, Folder::new());
@@ -191,7 +200,9 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
         "{summary}"
     );
 
-    let empty = Cluster::empty(1, Options::default()).await;
+    // One of the nodes runs on that machine.
+    let mut empty = Cluster::empty(3, Options::default()).await;
+    set_ahead(&mut empty.nodes[0]).await;
     with_clock("+30d", &empty.nodes, &["restore", place]).fails(5, WRONG_CLOCK);
     with_clock("-5m", &empty.nodes, &["restore", place]).success();
 }
@@ -199,11 +210,7 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
 #[tokio::test]
 async fn a_leader_with_a_wrong_clock_stops_no_backup() {
     let (mut cluster, folder) = (Cluster::start(3, Options::default()).await, Folder::new());
-    let node = cluster.node_mut(1);
-    node.options.environment = faketime();
-    node.options.environment.push(("FAKETIME".to_owned(), "+30d".to_owned()));
-    node.stop().await;
-    node.start();
+    set_ahead(cluster.node_mut(1)).await;
     wait_until("node 1 leads, and knows that its clock is wrong", async || {
         kvctl(&cluster.nodes, &["admin", "transfer", "1"]);
         Some(cluster.leader().await).filter(|leader| leader.node == 1 && leader.skewed_clocks == [1])

@@ -22,18 +22,18 @@ const KEEP_FOR: Duration = Duration::from_secs(86_400);
 pub async fn check(seed: u64) -> Checked {
     let (mut rng, (cluster, _, storage), mut moments) = (StdRng::seed_from_u64(seed), open(seed), Vec::new());
     let (wrong, error) = (rng.random_range(0..RUNS - 1), ERRORS[seed as usize % ERRORS.len()]);
-    let mut has_begun = false;
+    let (readings, mut has_begun) = (if seed % 8 < 4 { u32::MAX } else { 1 }, false);
     for run in 0..RUNS {
         cluster.pass(HOUR);
         moments.extend(has_begun.then(|| (cluster.wall_time(), cluster.keys_at(cluster.clock()))));
         cluster.pass(HOUR);
-        cluster.set_clock_error(if run == wrong { error } else { 0 });
+        cluster.set_clock_error(error, if run == wrong { readings } else { 0 });
         let taken = take(&cluster, &storage, if rng.random() { Wanted::Base } else { Wanted::Changes }).await;
         let followed = cluster.worker(&storage).follow(Duration::from_millis(2), |_| false).await;
         assert!(run == wrong || taken.is_ok() && followed.is_ok(), "{taken:?} {followed:?}");
         has_begun |= taken.is_ok();
         prune(&storage, CLUSTER_ID, cluster.wall_time(), Some(KEEP_FOR)).await.unwrap();
-        cluster.set_clock_error(0);
+        cluster.set_clock_error(0, 0);
     }
     for (time, keys) in moments {
         let found = restored(&storage, At::Time(time), None).await;

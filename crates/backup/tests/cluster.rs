@@ -28,6 +28,8 @@ struct State {
     wall_millis: u64,
     /// How far the clock of the worker is ahead, in milliseconds.
     clock_error: i64,
+    /// After so many readings, that clock is corrected.
+    wrong_readings: u32,
     clock: u64,
     threshold: u64,
     /// Every version that was ever written, oldest first.
@@ -107,6 +109,7 @@ impl Model {
             rng,
             wall_millis: 1_700_000_000_000,
             clock_error: 0,
+            wrong_readings: 0,
             clock: 0,
             threshold: 0,
             history,
@@ -137,9 +140,10 @@ impl Model {
         (0..10).for_each(|_| self.state.borrow_mut().pass(millis / 10));
     }
 
-    /// Sets the clock of the worker so many milliseconds ahead of the cluster's.
-    pub fn set_clock_error(&self, millis: i64) {
-        self.state.borrow_mut().clock_error = millis;
+    /// Sets the clock of the worker so many milliseconds ahead of the cluster's, for some readings.
+    pub fn set_clock_error(&self, millis: i64, readings: u32) {
+        let mut state = self.state.borrow_mut();
+        (state.clock_error, state.wrong_readings) = (millis, readings);
     }
 
     /// Sets the clocks of the cluster and the worker, which no longer agree with the timestamps.
@@ -192,8 +196,10 @@ impl Model {
 
 impl Cluster for Model {
     fn wall_time(&self) -> Time {
-        let state = self.state.borrow();
-        Time(state.wall_millis.strict_add_signed(state.clock_error))
+        let mut state = self.state.borrow_mut();
+        let error = if state.wrong_readings > 0 { state.clock_error } else { 0 };
+        state.wrong_readings = state.wrong_readings.saturating_sub(1);
+        Time(state.wall_millis.strict_add_signed(error))
     }
 
     async fn about(&self) -> Result<About, Error> {

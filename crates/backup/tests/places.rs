@@ -57,14 +57,14 @@ pub async fn check_fork(seed: u64) -> Checked {
 /// A file is replaced by another one, which is whole.
 pub async fn check_swapped_files(seed: u64) -> Checked {
     let (cluster, bucket, storage) = open(seed);
-    let mut files = Vec::new();
-    for _ in 0..2 {
-        let base = take(&cluster, &storage, Wanted::Standalone).await?;
-        files.extend(
-            bucket.paths(&base.layer).await.into_iter().find(|path| path.extension() == Some("rows")),
-        );
-    }
-    bucket.objects.copy(&files[0], &files[1]).await.unwrap();
+    let older = take(&cluster, &storage, Wanted::Standalone).await?;
+    let newer = take(&cluster, &storage, Wanted::Standalone).await?;
+    let files = |base: Manifest| base.spans.into_iter().flat_map(|span| span.files);
+    let replaced = files(newer).next().unwrap();
+    // Files with the same rows are equal, and may well stand in for each other.
+    let foreign = files(older).find(|file| file.hash != replaced.hash).unwrap();
+    let (from, to) = (bucket.paths(&foreign.name).await, bucket.paths(&replaced.name).await);
+    bucket.objects.copy(&from[0], &to[0]).await.unwrap();
     match restored(&storage, At::Latest, None).await {
         Err(error) if error.to_string().ends_with("belongs to another layer or cluster") => Ok(()),
         _ => Err("a foreign file is not noticed".to_owned()),

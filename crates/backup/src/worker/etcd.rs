@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proto::admin::v1::DescribeEtcdResponse;
 use proto::backup::v1::{EtcdLayer, Manifest, Part, Row, Span};
+use tokio::time::Instant;
 
 use super::marks::Mark;
 use super::span::SpanWriter;
@@ -28,8 +29,8 @@ impl<C: Cluster> Worker<'_, C> {
     /// Returns a new layer that ends at the present, with its revision.
     pub(super) async fn next_layer(&self) -> Result<Part, Error> {
         let reached = self.etcd_revision().await?;
-        let next = self.present().await?;
-        self.check_time(&next).await?;
+        let (begun, next) = (Instant::now(), self.present().await?);
+        self.check_time(&next, begun).await?;
         let state = self.etcd_at(next.timestamp, reached).await?.ok_or(Error::TooOld)?;
         Ok(Part { etcd_revision: state.revision, ..next })
     }

@@ -67,7 +67,7 @@ impl<C: Cluster> Worker<'_, C> {
                     }
                 }
             };
-            self.check_time(&next).await?;
+            self.check_time(&next, due).await?;
             let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
             mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
             let spans = vec![writer.into_inner().close(Bytes::new()).await?];

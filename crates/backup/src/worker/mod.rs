@@ -151,11 +151,12 @@ impl<'a, C: Cluster> Worker<'a, C> {
         Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await?, etcd_revision: 0 })
     }
 
-    /// Fails unless the cluster confirms the time of a new layer. Restores and retention rely on it, and it cannot be
-    /// corrected later. The layer's timestamp is no help: it can run ahead, and an idle cluster gives an old one.
-    async fn check_time(&self, next: &Part) -> Result<(), Error> {
+    /// Fails unless the cluster confirms the time of a new layer, which was read after `begun`. Restores and retention
+    /// rely on it. The layer's timestamp is no help: it can run ahead, and an idle cluster gives an old one.
+    async fn check_time(&self, next: &Part, begun: Instant) -> Result<(), Error> {
         let Some(cluster) = self.cluster.about().await?.time else { return Ok(()) };
-        let latest = self.cluster.wall_time().0 + MAX_CLOCK_SKEW;
+        // Not by a second reading, because the clock may have been corrected since.
+        let latest = next.wall_millis + begun.elapsed().as_millis() as u64 + MAX_CLOCK_SKEW;
         let agrees = (next.wall_millis.saturating_sub(MAX_CLOCK_SKEW)..=latest).contains(&cluster.0);
         if agrees || planted(Canary::ClockUnchecked) {
             return Ok(());
