@@ -169,15 +169,6 @@ pub fn with_clock(error: &str, nodes: &[NodeProcess], arguments: &[&str]) -> Pri
     end(command(nodes, arguments).envs(faketime()).env("FAKETIME", error).spawn().unwrap())
 }
 
-/// Restarts a node with a clock that is a month ahead.
-async fn set_ahead(node: &mut NodeProcess) {
-    node.options.environment = faketime();
-    node.options.environment.push(("FAKETIME".to_owned(), "+30d".to_owned()));
-    node.stop().await;
-    node.start();
-    node.wait_live().await;
-}
-
 #[tokio::test]
 async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
     let (cluster, folder) = (Cluster::start(1, Options::default()).await, Folder::new());
@@ -202,7 +193,7 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
 
     // One of the nodes runs on that machine.
     let mut empty = Cluster::empty(3, Options::default()).await;
-    set_ahead(&mut empty.nodes[0]).await;
+    empty.nodes[0].restart_with_faketime(&[("FAKETIME", "+30d")]).await;
     with_clock("+30d", &empty.nodes, &["restore", place]).fails(5, WRONG_CLOCK);
     with_clock("-5m", &empty.nodes, &["restore", place]).success();
 }
@@ -210,7 +201,7 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
 #[tokio::test]
 async fn a_leader_with_a_wrong_clock_stops_no_backup() {
     let (mut cluster, folder) = (Cluster::start(3, Options::default()).await, Folder::new());
-    set_ahead(cluster.node_mut(1)).await;
+    cluster.node_mut(1).restart_with_faketime(&[("FAKETIME", "+30d")]).await;
     wait_until("node 1 leads, and knows that its clock is wrong", async || {
         kvctl(&cluster.nodes, &["admin", "transfer", "1"]);
         Some(cluster.leader().await).filter(|leader| leader.node == 1 && leader.skewed_clocks == [1])

@@ -1,5 +1,7 @@
 //! Gives a process a wrong clock.
 
+use crate::NodeProcess;
+
 /// Returns the variables that load libfaketime for the wall clock. The caller adds those that set the time.
 #[must_use]
 pub fn faketime() -> Vec<(String, String)> {
@@ -10,4 +12,15 @@ pub fn faketime() -> Vec<(String, String)> {
     [("LD_PRELOAD", library.to_str().unwrap()), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into()
+}
+
+impl NodeProcess {
+    /// Restarts the node with a wall clock that these variables of libfaketime set.
+    pub async fn restart_with_faketime(&mut self, variables: &[(&str, &str)]) {
+        let variables = variables.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        self.options.environment = faketime().into_iter().chain(variables).collect();
+        self.stop().await;
+        self.start();
+        self.wait_live().await;
+    }
 }

@@ -10,7 +10,7 @@ use proto::admin::v1::{AccessMode, TlsMode, TransferLeadershipRequest};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::kv_client::KvClient;
-use testing::{Cluster, Options, faketime, wait_until};
+use testing::{Cluster, Options, wait_until};
 use time::Duration;
 
 use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
@@ -88,13 +88,8 @@ async fn a_leader_whose_clock_jumps_a_year_accepts_certificates_and_tokens() {
     let mut site = Site::start(3, &[]).await;
     let offset = site.path("offset");
     replace(&offset, "+0");
-    let node = site.cluster.node_mut(1);
     let variables = [("FAKETIME_TIMESTAMP_FILE", offset.to_str().unwrap()), ("FAKETIME_NO_CACHE", "1")];
-    node.options.environment = faketime();
-    node.options.environment.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    node.stop().await;
-    node.start();
-    node.wait_live().await;
+    site.cluster.node_mut(1).restart_with_faketime(&variables).await;
     site.apply(site.policy(TlsMode::Required, AccessMode::Enforced)).await;
     wait_until("node 1 leads", async || {
         let leader = site.cluster.leader().await.node;
