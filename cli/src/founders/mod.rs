@@ -7,7 +7,6 @@ mod node;
 pub use load::ATTEMPTS;
 pub use node::Founder;
 
-use backup::Time;
 use backup::worker::MAX_CLOCK_SKEW;
 use founding::plan::Beginning;
 use futures_util::future::{join_all, try_join_all};
@@ -18,25 +17,23 @@ use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::wall_time;
 
-/// Fails if the clock of this machine is ahead of the lower median of the nodes' clocks. It sets the first timestamp of
-/// the new cluster, and timestamps never go back.
-pub fn check_clock(nodes: &[Founder]) -> Result<(), Failure> {
-    let mut leads: Vec<_> = nodes.iter().filter_map(|node| node.clock_lead).collect();
-    leads.sort_unstable();
-    let Some(&lead) = leads.get(leads.len() / 2).filter(|lead| **lead > MAX_CLOCK_SKEW) else {
-        return Ok(());
-    };
+/// Chooses what is new about a cluster. Fails unless the clock of this machine agrees with the lower median of the nodes'
+/// clocks. A time that is ahead would stay in the timestamps for good. With one that is behind, the new cluster would seem
+/// older than the last backup of the old one.
+pub fn beginning(nodes: &[Founder], clock_above: Option<u64>) -> Result<Beginning, Failure> {
     let own = wall_time();
-    Err(backup::Error::ClockSkew { own, cluster: Time(own.0.saturating_sub(lead)) }.into())
-}
-
-/// Chooses what is new about a cluster.
-pub fn beginning(clock_above: Option<u64>) -> Beginning {
-    Beginning {
-        cluster_id: backup::random_id(),
-        wall_millis: wall_time().0,
-        clock_above: clock_above.unwrap_or(0),
+    let mut clocks: Vec<_> = nodes.iter().filter_map(Founder::wall_time).collect();
+    clocks.sort_unstable();
+    if let Some(&cluster) = clocks.get(clocks.len().saturating_sub(1) / 2)
+        && cluster.0.abs_diff(own.0) > MAX_CLOCK_SKEW
+    {
+        return Err(backup::Error::ClockSkew { own, cluster }.into());
     }
+    Ok(Beginning {
+        cluster_id: backup::random_id(),
+        wall_millis: own.0,
+        clock_above: clock_above.unwrap_or(0),
+    })
 }
 
 /// Returns the plan that an interrupted command has left on some of the nodes.

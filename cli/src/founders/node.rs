@@ -1,6 +1,6 @@
 //! One node of a founding. It closes its ports for a moment whenever it is halted, opened or released.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use backup::Time;
 use proto::admin::v1::admin_error_detail::Kind;
@@ -11,7 +11,6 @@ use tonic::{Code, Response, Status};
 use crate::admin::call::{Node, detail, patiently, reach, refusal};
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
-use crate::wall_time;
 
 /// How long a node may take to start again, at least.
 const RESTART: Duration = Duration::from_secs(60);
@@ -22,8 +21,7 @@ pub struct Founder {
     pub endpoint: String,
     /// Its status when it was last asked.
     pub status: NodeStatusResponse,
-    /// How far the clock of this machine was ahead of the node's at first, in milliseconds.
-    pub(super) clock_lead: Option<u64>,
+    answered_at: Instant,
     pub(super) patience: Duration,
     admin: Node,
     founding: FoundingClient<Channel>,
@@ -31,14 +29,13 @@ pub struct Founder {
 
 impl Founder {
     pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
-        let Time(asked) = wall_time();
         let (admin, status) = reach(endpoint, dialer).await?;
         let founding =
             FoundingClient::new(dialer.unhurried(endpoint)?).max_decoding_message_size(MESSAGE_BYTES);
         Ok(Self {
             endpoint: endpoint.to_owned(),
-            clock_lead: status.clock_millis.map(|clock| asked.saturating_sub(clock)),
             status,
+            answered_at: Instant::now(),
             patience: dialer.timeout.max(RESTART),
             admin,
             founding,
@@ -47,7 +44,14 @@ impl Founder {
 
     pub(super) async fn refresh(&mut self) -> Result<(), Failure> {
         self.status = self.admin.status().await?;
+        self.answered_at = Instant::now();
         Ok(())
+    }
+
+    /// Returns what its clock shows by now, if it reports one.
+    pub(super) fn wall_time(&self) -> Option<Time> {
+        let passed = self.answered_at.elapsed().as_millis() as u64;
+        Some(Time(self.status.clock_millis?.saturating_add(passed)))
     }
 
     /// Repeats a call while the node does not answer.

@@ -12,9 +12,7 @@ use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{
-    Founder, Founders, beginning, check_clock, left_halted, stored_plan, wait_until_serving,
-};
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Format, Object, ids};
 
 #[derive(ClapArgs, Debug)]
@@ -83,7 +81,6 @@ impl Apply {
     async fn halt(&self, survivors: &mut Survivors) -> Result<FoundingPlan, Failure> {
         let shown = survivors.assess().await?;
         self.check(&shown)?;
-        check_clock(&survivors.nodes)?;
         self.plan(&shown, survivors)?;
         try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
         let assessment = survivors.assess().await.map_err(left_halted)?;
@@ -109,7 +106,7 @@ impl Apply {
     }
 
     fn plan(&self, assessment: &Assessment, survivors: &Survivors) -> Result<FoundingPlan, Failure> {
-        let plan = assessment.plan(&beginning(self.clock_above), &self.hash);
+        let plan = assessment.plan(&beginning(&survivors.nodes, self.clock_above)?, &self.hash);
         let mut plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
         for (founder, node) in plan.founders.iter_mut().zip(&survivors.nodes) {
             founder.peer_address = peer_address(&node.endpoint, &node.status);

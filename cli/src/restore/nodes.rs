@@ -17,9 +17,7 @@ use crate::admin::bootstrap::peer_address;
 use crate::args::Connection;
 use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::founders::{
-    Founder, Founders, beginning, check_clock, left_halted, stored_plan, wait_until_serving,
-};
+use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, progress, tell};
 use crate::values;
 
@@ -73,7 +71,7 @@ pub(super) async fn restore(
             return Ok(result(&nodes[0].status.cluster_id, &chain, "was already restored from"));
         }
         None => {
-            check_clock(&nodes)?;
+            let beginning = beginning(&nodes, args.clock_above)?;
             let of_cluster = catalog.layers.iter().filter(|of| of.cluster_id == own.cluster_id);
             // Clients may have used a cluster that was restored from the same backup before.
             let revisions = catalog.layers.iter().filter_map(|layer| layer.etcd_revision);
@@ -83,8 +81,7 @@ pub(super) async fn restore(
             let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
             let source =
                 Source { highest_timestamp, etcd_revision, policy, ..source(&chain, &KeySpan::default()) };
-            let plan =
-                founding::restore::plan(&beginning(args.clock_above), source, members(&nodes, &args.nodes)?);
+            let plan = founding::restore::plan(&beginning, source, members(&nodes, &args.nodes)?);
             let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
             let founders = Founders::of(plan, &mut nodes, &dialer).await?;
             check_space(&founders, &chain)?;
@@ -125,7 +122,8 @@ pub async fn restore_trial(
 ) -> Result<(), Failure> {
     let mut nodes = vec![Founder::reach(endpoint, dialer).await?];
     check_empty(&nodes)?;
-    let plan = founding::restore::plan(&beginning(None), source(chain, keys), members(&nodes, &[])?);
+    // The cluster of a trial is thrown away, so no node has to confirm its time.
+    let plan = founding::restore::plan(&beginning(&[], None)?, source(chain, keys), members(&nodes, &[])?);
     let mut founders =
         Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
     check_space(&founders, chain)?;

@@ -194,8 +194,10 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
     // One of the nodes runs on that machine.
     let mut empty = Cluster::empty(3, Options::default()).await;
     empty.nodes[0].restart_with_faketime(&[("FAKETIME", "+30d")]).await;
-    with_clock("+30d", &empty.nodes, &["restore", place]).fails(5, WRONG_CLOCK);
-    with_clock("-5m", &empty.nodes, &["restore", place]).success();
+    for error in ["+30d", "-5m"] {
+        with_clock(error, &empty.nodes, &["restore", place]).fails(5, WRONG_CLOCK);
+    }
+    kvctl(&empty.nodes, &["restore", place]).success();
 }
 
 #[tokio::test]

@@ -54,7 +54,9 @@ async fn one_survivor_of_three_becomes_a_cluster_again() {
     let (summary, hash) = plan(survivor, "2,3");
     assert_eq!((&summary["intact"], &summary["lost"]), (&0.into(), &0.into()));
     let arguments = ["recover", "apply", &hash, "--timeout", "2s"];
-    with_clock("+30d", survivor, &arguments).fails(5, WRONG_CLOCK);
+    for error in ["+30d", "-5m"] {
+        with_clock(error, survivor, &arguments).fails(5, WRONG_CLOCK);
+    }
     let apply = || kvctl(survivor, &arguments);
     assert!(apply().success().contains(" was recovered, members: 1\n"));
     assert!(apply().success().contains(" was already recovered"));
