@@ -41,7 +41,7 @@ pub(super) fn add(
                 at.0
             )),
             Outcome::Succeeded(summary, at) => {
-                note(status, *summary, at, now);
+                note(status, *summary, pod, at, now);
                 None
             }
             // The log ends only if it cannot begin, and is never done with its last failure.
@@ -54,7 +54,7 @@ pub(super) fn add(
     last.into_iter().find_map(|(_, failure)| failure)
 }
 
-fn note(status: &mut KvBackupScheduleStatus, summary: Summary, at: Time, now: Timestamp) {
+fn note(status: &mut KvBackupScheduleStatus, summary: Summary, pod: &Pod, at: Time, now: Timestamp) {
     let times = summary.restorable.iter().filter_map(Interval::times);
     let times: Vec<(Time, Time)> = times.filter(|(_, to)| !is_ahead(to, now)).collect();
     // The intervals show a gap even if no operator saw the run that began after it.
@@ -63,9 +63,11 @@ fn note(status: &mut KvBackupScheduleStatus, summary: Summary, at: Time, now: Ti
     status.last_gap = status.last_gap.take().max(gap.map(whole));
     let verified = summary.verified.filter(|time| !is_ahead(time, now));
     status.verified = status.verified.take().max(verified.map(whole));
-    // Of two runs that end within the same second, the one that has seen more counts.
     let newest = times.into_iter().map(|(_, to)| whole(to)).max();
-    if (Some(&at), &newest) > (status.read_at.as_ref(), &status.newest) {
+    // An old run only seems to be the last one if the clock of its machine was ahead.
+    let is_outdated = newest < status.newest && pod.creation_timestamp() < status.read_at;
+    // Of two runs that end within the same second, the one that has seen more counts.
+    if !is_outdated && (Some(&at), &newest) > (status.read_at.as_ref(), &status.newest) {
         (status.read_at, status.newest) = (Some(at), newest);
         (status.restorable, status.forked) = (summary.restorable, summary.ambiguous);
     }

@@ -162,6 +162,25 @@ async fn times_from_a_clock_that_is_ahead_are_not_kept() {
 }
 
 #[tokio::test]
+async fn only_a_later_run_takes_the_newest_backup_back() {
+    let world = World::new().await;
+    let context = context(&world, Some(cluster(json!({}))));
+    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "trials": "0 6 * * *" }));
+    world.api.put(&format!("{PODS}/changes"), &ended("changes", 30, 0, &summary(&[(1, 29)])));
+    assert_eq!(pass(&world, &context).await["newest"], time(29));
+
+    // The trial ran long ago, but the clock of its machine was ahead.
+    let mut trial = ended("trial", 35, 0, &summary(&[(1, 4)]));
+    trial["metadata"]["creationTimestamp"] = json!(time(5));
+    world.api.put(&format!("{PODS}/trial"), &trial);
+    assert_eq!(pass(&world, &context).await["newest"], time(29));
+
+    // Somebody has deleted layers.
+    world.api.put(&format!("{PODS}/later"), &ended("changes", 32, 0, &summary(&[(1, 9)])));
+    assert_eq!(pass(&world, &context).await["newest"], time(9));
+}
+
+#[tokio::test]
 async fn a_run_that_can_never_start_makes_way_for_the_corrected_one() {
     let world = World::new().await;
     let context = context(&world, Some(cluster(json!({}))));
