@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 
 #include "c_options.h"
@@ -10,7 +11,7 @@
 #include "rocksdb/memtablerep.h"
 
 // The same as in lib.rs.
-enum class Move : int { kFirst, kLast, kSeek, kSeekForPrev, kNext, kPrev };
+enum class Move : uint8_t { kFirst, kLast, kSeek, kSeekForPrev, kNext, kPrev };
 
 // The same as in lib.rs.
 struct Callbacks {

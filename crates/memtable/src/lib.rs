@@ -17,7 +17,7 @@ type Tree = memtable_tree::Tree<Stored>;
 type Cursor<'a> = memtable_tree::Cursor<'a, Stored>;
 
 /// The same as in `adapter.cc`.
-#[repr(C)]
+#[repr(u8)]
 #[expect(dead_code, reason = "the adapter creates the values")]
 enum Move {
     First,

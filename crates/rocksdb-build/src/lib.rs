@@ -23,7 +23,7 @@ pub fn compile(source: &str) {
     println!("cargo::rerun-if-env-changed={INCLUDE}");
     cc::Build::new()
         .cpp(true)
-        .std("c++20")
+        .std("c++23")
         .define("NDEBUG", "1")
         // Hides the warnings about these headers.
         .flags([format!("-isystem{}", headers.display()), format!("-isystem{}/..", headers.display())])
