@@ -38,13 +38,13 @@ class Observer:
         self._watch = Watch(channel, one_key(key), present.timestamp, end - time.monotonic())
         self._leaders = self._follow(present)
 
-    def __enter__(self) -> "Observer":
+    def __enter__(self) -> Observer:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __iter__(self) -> "Observer":
+    def __iter__(self) -> Observer:
         return self
 
     def __next__(self) -> Leader | None:

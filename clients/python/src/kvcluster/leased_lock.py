@@ -44,7 +44,7 @@ class LeasedLock:
         self.ended = threading.Event()
         threading.Thread(target=self._keep, args=(sent,), daemon=True).start()
 
-    def __enter__(self) -> "LeasedLock":
+    def __enter__(self) -> LeasedLock:
         return self
 
     def __exit__(self, *_: object) -> None:

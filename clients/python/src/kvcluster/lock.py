@@ -56,7 +56,7 @@ class Lock:
             try:
                 if self._sessions.write(self._put(self._alive), conditions=[self.condition]).HasField("failure"):
                     return  # Another program has taken over.
-            except (grpc.RpcError, NotDone, Unknown):
+            except grpc.RpcError, NotDone, Unknown:
                 pass  # The next attempt may succeed.
             except ValueError:
                 return  # The channel was closed.

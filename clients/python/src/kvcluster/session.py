@@ -3,7 +3,7 @@
 import random
 import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar, cast
+from typing import cast
 
 import grpc
 from grpc_status import rpc_status
@@ -17,8 +17,6 @@ ATTEMPT_TIMEOUT = 2.0
 NOT_NOW = {"not_leader", "no_leader", "busy", "needs_upgrade"}
 # A write may have been done or may still be.
 UNCLEAR = {"deadline_exceeded", "outcome_unknown", ""}
-
-Answer = TypeVar("Answer")
 
 
 class NotDone(Exception):
@@ -46,7 +44,7 @@ class Sessions:
         # The last attempt of each session that no write is using.
         self._idle: list[kv.Attempt] = []
 
-    def __enter__(self) -> "Sessions":
+    def __enter__(self) -> Sessions:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -122,7 +120,7 @@ def _lowest_key(write: kv.WriteRequest) -> bytes:
     return min(changed or [condition.key for condition in write.conditions], default=b"") or b"\0"
 
 
-def _retry(call: Callable[..., Answer], request: object, end: float) -> Answer:
+def _retry[Answer](call: Callable[..., Answer], request: object, end: float) -> Answer:
     """Repeats a call until it succeeds, is refused, or the time is over."""
     pause = 0.01
     while True:

@@ -4,17 +4,14 @@ import contextlib
 import secrets
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 import grpc
 
-from kvcluster.session import ATTEMPT_TIMEOUT, Answer, Sessions, _kind, _retry
+from kvcluster.session import ATTEMPT_TIMEOUT, Sessions, _kind, _retry
 from kvcluster.v1 import kv_pb2 as kv
 
 # A transaction tries this often before it claims its keys.
 OPTIMISTIC_TRIES = 2
-
-_Read = TypeVar("_Read", kv.GetResponse, kv.ScanResponse)
 
 
 class Conflict(Exception):
@@ -69,7 +66,9 @@ class Transaction:
         """Deletes a key, if it has a value."""
         self._writes[key] = None
 
-    def _ask(self, call: Callable[..., _Read], request: kv.GetRequest | kv.ScanRequest) -> _Read:
+    def _ask[Read: (kv.GetResponse, kv.ScanResponse)](
+        self, call: Callable[..., Read], request: kv.GetRequest | kv.ScanRequest
+    ) -> Read:
         if self._snapshot is not None:
             request.consistency.snapshot_timestamp = self._snapshot
         answer = _retry(call, request, time.monotonic() + self._timeout)
@@ -119,7 +118,7 @@ class Transaction:
                 self._client.ReleaseClaims(request, timeout=max(0, last - time.monotonic()))
 
 
-def transact(sessions: Sessions, body: Callable[[Transaction], Answer], timeout: float = 10) -> Answer:
+def transact[Answer](sessions: Sessions, body: Callable[[Transaction], Answer], timeout: float = 10) -> Answer:
     """Runs `body` as a strictly serializable transaction, and returns its result. After a conflict, `body` runs again,
     until the timeout. If it raises an exception, nothing is written. After `Unknown`, call `Sessions.settle`: the
     transaction was committed if that returns a response without a `failure`."""

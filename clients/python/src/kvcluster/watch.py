@@ -75,13 +75,13 @@ class Watch:
             raise TimeoutError("no node has accepted the watch in time") from self._setback
         self._first: Update | None = self._release(response)
 
-    def __enter__(self) -> "Watch":
+    def __enter__(self) -> Watch:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __iter__(self) -> "Watch":
+    def __iter__(self) -> Watch:
         return self
 
     def __next__(self) -> Update:
@@ -148,7 +148,7 @@ class Watch:
             stream.cancel()
 
     @staticmethod
-    def _end_silences(reference: "weakref.ref[Watch]", closed: threading.Event) -> None:
+    def _end_silences(reference: weakref.ref[Watch], closed: threading.Event) -> None:
         """gRPC has no timeout for a single response. This thread must not keep the watch alive, so that gRPC cancels
         the stream of one that is dropped."""
         while not closed.wait(LONGEST_SILENCE / 10) and (watch := reference()) is not None:
