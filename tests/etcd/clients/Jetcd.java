@@ -1,6 +1,8 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
+import module java.base;
+
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.Watch;
@@ -13,10 +15,6 @@ import io.etcd.jetcd.options.LeaseOption;
 import io.etcd.jetcd.options.PutOption;
 import io.etcd.jetcd.options.WatchOption;
 import io.etcd.jetcd.watch.WatchEvent;
-import java.util.List;
-import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.LinkedBlockingQueue;
 
 /** Uses each service through jetcd, on an empty cluster at ETCD_PORT. Reports in the format of Go's tests. */
 public class Jetcd {
@@ -27,7 +25,7 @@ public class Jetcd {
         void run() throws Exception;
     }
 
-    public static void main(String[] arguments) {
+    static void main() {
         run("kv", Jetcd::kv);
         run("txn", Jetcd::txn);
         run("watch", Jetcd::watch);

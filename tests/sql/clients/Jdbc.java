@@ -1,17 +1,5 @@
-import java.math.BigDecimal;
-import java.sql.Connection;
-import java.sql.DatabaseMetaData;
-import java.sql.DriverManager;
-import java.sql.PreparedStatement;
-import java.sql.ResultSet;
-import java.sql.ResultSetMetaData;
-import java.sql.SQLException;
-import java.sql.Savepoint;
-import java.sql.Statement;
-import java.time.LocalDate;
-import java.time.OffsetDateTime;
-import java.util.Set;
-import java.util.UUID;
+import module java.base;
+import module java.sql;
 
 /** A program on JDBC, which prints what it reads. The argument is the URL. */
 public class Jdbc {

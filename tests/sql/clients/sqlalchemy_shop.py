@@ -1,7 +1,5 @@
 """An application on SQLAlchemy's ORM, which prints what it reads. The argument is the driver."""
 
-from __future__ import annotations
-
 import enum
 import sys
 import uuid
