@@ -4,7 +4,7 @@
 # "--build-arg PGO=false" skips the profile-guided optimisation of kv-node, which runs it under load.
 # The programs write only to /data, so the root file system can be read-only.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-trixie AS build
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends libclang-dev \
     && rm -rf /var/lib/apt/lists/*
@@ -33,13 +33,13 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     esac \
     && strip --strip-debug -o /programs/kv-node "$program"
 
-FROM gcr.io/distroless/cc-debian12:nonroot AS kv-operator
+FROM gcr.io/distroless/cc-debian13:nonroot AS kv-operator
 COPY --from=build /programs/kv-operator /usr/local/bin/
 USER 65532:65532
 EXPOSE 8080
 ENTRYPOINT ["/usr/local/bin/kv-operator"]
 
-FROM gcr.io/distroless/cc-debian12:nonroot AS kv-node
+FROM gcr.io/distroless/cc-debian13:nonroot AS kv-node
 COPY --from=build-node /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
 # RocksDB fills its cache from many threads. With an arena for each, what one frees is of no use to the others.
 ENV MALLOC_ARENA_MAX=2

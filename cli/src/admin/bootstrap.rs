@@ -143,6 +143,7 @@ struct Refused {
 
 /// Sends the request to all nodes. Those that already belong to a cluster come first, because they know whether it is
 /// the same one.
+#[expect(clippy::result_large_err, reason = "a copy costs nothing next to a call to a node")]
 async fn begin(seen: &mut [Seen], request: &BootstrapRequest) -> Result<(), Refused> {
     let mut nodes: Vec<_> = seen.iter_mut().collect();
     nodes.sort_by_key(|of| of.status.cluster_id.is_empty());

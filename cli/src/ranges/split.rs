@@ -93,6 +93,7 @@ pub fn split_key(text: &str, format: Format) -> Result<Bytes, Failure> {
 
 /// Splits at sorted keys. A range makes one split at a time, so this begins with the key in the middle, and then works
 /// on both halves at once. After a failure, it only awaits the splits that are under way.
+#[expect(clippy::result_large_err, reason = "a copy costs nothing next to a call to a node")]
 async fn bisect<'k>(
     nodes: &Nodes<'_>,
     keys: &'k [Bytes],

@@ -1,17 +1,10 @@
-use std::path::PathBuf;
 use std::process::Command;
 
 use crate::cluster::three;
 
-/// Runs an example, which cargo has built next to the tests, and returns what it prints.
+/// Runs an example, and returns what it prints.
 fn example(name: &str, endpoint: &str) -> String {
-    let test = std::env::current_exe().unwrap();
-    let program: PathBuf = test.ancestors().nth(2).unwrap().join("examples").join(name);
-    assert!(
-        program.exists(),
-        "there is no {}: run `cargo build -p client --examples` first",
-        program.display()
-    );
+    let program = testing::built(&format!("examples/{name}"));
     let output = Command::new(program).arg(endpoint).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));

@@ -14,7 +14,7 @@ use object_store::{
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Decides which calls fail. A worker keeps nothing, so a call that fails stands for a kill at that step, too.
 #[derive(Clone, Debug)]

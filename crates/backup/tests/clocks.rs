@@ -6,7 +6,7 @@ use backup::At;
 use backup::retention::prune;
 use backup::worker::{Cluster, Wanted};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::Checked;
 use crate::cluster::CLUSTER_ID;

@@ -12,7 +12,7 @@ use founding::{Keys as _, time};
 use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, ReadEtcdChangesResponse};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::Keys;
 use crate::bucket::Faults;

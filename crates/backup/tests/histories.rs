@@ -7,7 +7,7 @@ use backup::storage::Storage;
 use backup::worker::{Cluster, Report, Wanted};
 use backup::{At, Choice, Error, Time};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::bucket::{Bucket, Faults};
 use crate::cluster::{CLUSTER_ID, Model};

@@ -11,7 +11,7 @@ use std::thread;
 use memtable_tree::canary::{Canary, Planted};
 use memtable_tree::{Cursor, Entry, Position, Tree};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Enough for four levels.
 const ENTRIES: u64 = 30_000;

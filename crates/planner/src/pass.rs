@@ -269,7 +269,7 @@ impl Pass {
     /// Returns the version that the status update must be based on: the one that was read. `None`: any version.
     #[must_use]
     pub fn over(&self) -> Option<&Version> {
-        Some(&self.cluster).filter(|_| !planted(Canary::WritesBlindly))
+        (!planted(Canary::WritesBlindly)).then_some(&self.cluster)
     }
 
     /// Records that the status was written, which gave the KvCluster this version.

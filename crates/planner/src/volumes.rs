@@ -39,7 +39,7 @@ impl Volume {
     pub fn next_request(&self, wanted: u64) -> Option<u64> {
         let requested = self.requested?;
         if requested < wanted {
-            return Some(wanted).filter(|_| self.bound);
+            return self.bound.then_some(wanted);
         }
         let capacity = self.capacity?;
         // Kubernetes only accepts a smaller request if it exceeds the capacity.

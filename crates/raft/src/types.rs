@@ -25,44 +25,54 @@ macro_rules! number {
 
 number!(
     /// A term, which has at most one leader (dissertation §3.3).
-    Term, "t"
+    Term,
+    "t"
 );
 number!(
     /// An index in the log. The first entry has index 1; 0 means "before the first entry".
-    LogIndex, "i"
+    LogIndex,
+    "i"
 );
 number!(
     /// A node, which stands for exactly one disk. Ids are allocated through the group's log and never reused.
-    NodeId, "n"
+    NodeId,
+    "n"
 );
 number!(
     /// A replica of a range. Ids are allocated by the range's configuration and never reused.
-    ReplicaId, "r"
+    ReplicaId,
+    "r"
 );
 number!(
     /// A range, which is one Raft group.
-    RangeId, "g"
+    RangeId,
+    "g"
 );
 number!(
     /// A round of heartbeats, numbered by the leader within its term and echoed in the acks (dissertation
     /// §6.4).
-    Round, "h"
+    Round,
+    "h"
 );
 number!(
     /// A campaign, numbered within one boot and echoed in the vote replies.
-    CampaignId, "c"
+    CampaignId,
+    "c"
 );
 number!(
     /// A request for a read index, numbered by the follower that sends it.
-    ReadId, "q"
+    ReadId,
+    "q"
 );
 number!(
     /// A snapshot. The id is assigned by its sender and unique only to that sender.
-    SnapshotId, "s"
+    SnapshotId,
+    "s"
 );
 number!(
     /// The sequence number of a [`LogWrite`](crate::LogWrite). Writes complete in this order.
-    WriteSeq, "w"
+    WriteSeq,
+    "w"
 );
 
 /// The limit for numbers from other nodes: they have to be lower, so that adding one never overflows.

@@ -53,7 +53,7 @@ impl Budget {
         let is_modest = holds.saturating_add(bytes) <= MODEST_BYTES;
         let room = if parent.is_none() && !is_modest { limit - limit / 8 } else { *limit };
         let taken =
-            used.fetch_update(Relaxed, Relaxed, |used| used.checked_add(bytes).filter(|sum| *sum <= room));
+            used.try_update(Relaxed, Relaxed, |used| used.checked_add(bytes).filter(|sum| *sum <= room));
         let Ok(holds) = taken else {
             return Err(error!(OUT_OF_MEMORY, "out of memory")
                 .with_detail(format!("{owner} may use {} KiB for statements, rows and writes.", limit >> 10))

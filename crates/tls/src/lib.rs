@@ -32,6 +32,10 @@ use rustls::crypto::CryptoProvider;
 const HTTP_2: &[u8] = b"h2";
 
 /// Returns the only provider of cryptography in all programs.
+#[expect(
+    deprecated,
+    reason = "with another provider, rustls would panic in clients that rely on ring as its default"
+)]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

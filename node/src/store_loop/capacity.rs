@@ -1,12 +1,12 @@
 //! Measures how much of its disk a node could use: what is free, and what its own files take.
 
 use std::collections::HashSet;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use store::replica::Pause;
 use walkdir::WalkDir;
+use walkdir::os::unix::MetadataExt;
 
 use super::fault::Fault;
 use super::space::free_bytes;

@@ -53,7 +53,7 @@ impl Times {
     pub fn classes(&self) -> [(f64, u64); CLASSES] {
         array::from_fn(|class| {
             let end = if class + 1 == CLASSES {
-                f64::MAX
+                f64::INFINITY
             } else {
                 (1_u64 << (FIRST_BITS as usize + class)) as f64 / 1e9
             };
@@ -131,7 +131,7 @@ mod tests {
         }
         let classes = times.classes();
         assert_eq!((classes[0], classes[1]), ((65_536e-9, 2), (131_072e-9, 2)));
-        assert_eq!(classes[CLASSES - 1], (f64::MAX, 2));
+        assert_eq!(classes[CLASSES - 1], (f64::INFINITY, 2));
         assert!(classes[CLASSES - 2].0 > 8.0 && classes.is_sorted());
     }
 }

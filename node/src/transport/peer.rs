@@ -9,7 +9,7 @@ use futures_util::{Stream, stream};
 use proto::peer::v1::raft_client::RaftClient;
 use proto::peer::v1::{Hello, NodeAddress, RaftFrame};
 use raft::{Body, Entry, Header};
-use rand::Rng;
+use rand::RngExt;
 use store::command::control::ControlMessage;
 use store::store::NodeEnvelope;
 use tokio::sync::{Notify, watch};

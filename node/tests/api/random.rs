@@ -7,7 +7,7 @@ use proto::v1::consistency::Level;
 use proto::v1::operation::Kind as Operated;
 use proto::v1::*;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::api::rig::{batches, get, one};
 

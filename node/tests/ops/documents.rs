@@ -40,6 +40,11 @@ async fn documented_metrics_match_the_served_ones() {
             .lines()
             .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" histogram"))
             .collect();
+        // Without this bucket, Prometheus computes no quantiles.
+        for name in &histograms {
+            let is_last = |line: &str| line.starts_with(name) && line.contains(r#"le="+Inf""#);
+            assert!(page.lines().any(is_last), "{name} has no bucket for +Inf");
+        }
         let samples = page.lines().filter(|line| !line.starts_with('#'));
         let names = samples.filter_map(|line| line.split(['{', ' ']).next());
         // All samples of a histogram belong to one metric.

@@ -1,7 +1,7 @@
 //! A database whose memtables have the B+ tree gives the same answers as one with RocksDB's skip list.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rocksdb::{DB, DBRawIterator, Options};
 use tempfile::TempDir;
 

@@ -7,7 +7,7 @@ use proto::peer::v1::snapshot_client::SnapshotClient;
 use proto::peer::v1::{FetchRequest, Hello, NodeAddress, RaftFrame};
 use raft::{Boot, ClusterId, DiskId, Envelope, Header, NodeId, Peer, Target};
 use rand::rngs::StdRng;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use store::store::NodeEnvelope;
 use store::types::ClusterVersion;
 use tempfile::TempDir;

@@ -97,7 +97,7 @@ fn tls_volume(cluster: &KvCluster, node: u64) -> Volume {
 /// Returns the security context from the spec, completed to meet the pod security standard "restricted". By default, it
 /// sets ids that can write to the volume, unless Kubernetes assigns them.
 pub(crate) fn security(cluster: &KvCluster, platform: Platform) -> PodSecurityContext {
-    let id = Some(USER).filter(|_| !platform.assigns_ids);
+    let id = (!platform.assigns_ids).then_some(USER);
     let by_default = || PodSecurityContext {
         run_as_user: id,
         run_as_group: id,

@@ -99,13 +99,11 @@ fn pinned_to(volume: &PersistentVolume, made_for: Option<&str>) -> Option<Machin
         let fields = term.match_fields.as_deref().unwrap_or_default();
         if let Some(hosts) = values(labels, |key, _| key == HOSTNAME) {
             machines.by_hostname.extend(hosts);
-        } else if let Some(names) = values(fields, |key, _| key == NAME)
-            .or_else(|| values(labels, |_, values| values.iter().any(was_made_there)))
-        {
-            machines.by_name.extend(names);
         } else {
-            // This term allows the volume to be used elsewhere.
-            return None;
+            // A term without any of these allows the volume to be used elsewhere.
+            let names = values(fields, |key, _| key == NAME)
+                .or_else(|| values(labels, |_, values| values.iter().any(was_made_there)))?;
+            machines.by_name.extend(names);
         }
     }
     Some(machines).filter(|machines| *machines != Machines::default())

@@ -1,16 +1,16 @@
 //! The size and the cached pages of folders, and the speed and the writes of their disk.
 
 use std::collections::BTreeSet;
-use std::fs::{File, metadata, read_to_string, remove_file};
+use std::fs::{File, read_to_string, remove_file};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use rustix::fs::{Advice, fadvise, major, minor};
-use walkdir::{DirEntry, WalkDir};
+use walkdir::os::unix::MetadataExt;
+use walkdir::{DirEntry, WalkDir, metadata};
 
 use crate::error::BenchError;
 

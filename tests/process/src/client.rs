@@ -8,7 +8,7 @@ use bytes::Bytes;
 use proto::v1::GivenUp;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use sim::nodes::history::{Done, Outcome, timestamp};
 use store::command::request::{

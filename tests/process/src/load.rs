@@ -4,8 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::RngExt;
 use sim::nodes::history::Done;
 use store::command::request::{Operation, Request, Write};
 use store::types::Ttl;
@@ -136,7 +135,7 @@ fn client(name: usize, cluster: &Cluster, shared: &Arc<Shared>, padding: usize) 
     Client {
         name,
         nodes: cluster.nodes.iter().map(testing::NodeProcess::kv).collect(),
-        random: StdRng::from_os_rng(),
+        random: rand::make_rng(),
         shared: Arc::clone(shared),
         patience: if only_reads { PATIENCE } else { IMPATIENCE },
         only_reads,

@@ -15,7 +15,7 @@ use crate::Connection;
 pub fn kv_sql() -> PathBuf {
     std::env::var_os("KV_SQL_BINARY").map(PathBuf::from).unwrap_or_else(|| {
         let this = std::env::current_exe().unwrap();
-        let mut near = this.ancestors().take(3).map(|folder| folder.join("kv-sql"));
+        let mut near = this.ancestors().map(|folder| folder.join("kv-sql"));
         near.find(|path| path.is_file()).expect("there is no kv-sql: run dev/build first")
     })
 }

@@ -2,7 +2,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql_tests::{Gateway, Oracle, Pair, Protocol};
 
 /// Loads data into the empty table `t` on both servers, and compares the outcomes. Returns whether it was accepted.

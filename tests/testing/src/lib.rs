@@ -25,7 +25,7 @@ pub use http::get;
 pub use network;
 pub use placement::Shares;
 pub use ports::free_address;
-pub use process::{NodeProcess, Options, kv_node, wait_until, wait_within};
+pub use process::{NodeProcess, Options, built, kv_node, wait_until, wait_within};
 pub use regions::Regions;
 pub use rustix::process::Signal;
 pub use s3::S3;

@@ -25,20 +25,25 @@ use crate::ports::free_address;
 /// The default timeout of tests that wait for something.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the path of `kv-node`: the value of `KV_NODE_BINARY`, or the program that cargo has built next to the tests.
+/// Returns the path of `kv-node`: the value of `KV_NODE_BINARY`, or the program that cargo has built.
 ///
 /// # Panics
 /// Panics if the program was not built.
 #[must_use]
 pub fn kv_node() -> PathBuf {
-    if let Some(path) = std::env::var_os("KV_NODE_BINARY") {
-        return path.into();
-    }
-    // <target>/debug/deps/test
+    std::env::var_os("KV_NODE_BINARY").map_or_else(|| built("kv-node"), PathBuf::from)
+}
+
+/// Returns the path of a program that cargo has built, such as `examples/lock`. It is in one of the folders above the
+/// running test, but cargo does not promise which.
+///
+/// # Panics
+/// Panics if the program was not built.
+#[must_use]
+pub fn built(program: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let path = test.ancestors().nth(2).unwrap().join("kv-node");
-    assert!(path.exists(), "there is no {}: run `cargo build -p node` first", path.display());
-    path
+    let mut paths = test.ancestors().map(|folder| folder.join(program));
+    paths.find(|path| path.is_file()).unwrap_or_else(|| panic!("there is no {program}: run dev/build first"))
 }
 
 /// Options of a node.

@@ -62,6 +62,7 @@ pub(super) fn open(place: &str, access: &Access) -> Result<Place, Error> {
     let (bucket, path) = rest.split_once('/').unwrap_or((rest, ""));
     let path = Path::parse(path).ok().filter(|_| !bucket.is_empty()).ok_or_else(wrong)?;
     // It is an error only if there already is one.
+    #[expect(deprecated, reason = "all programs use ring, like the crate tls")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let store = match scheme.as_str() {
         "s3" => s3(bucket, access)?,

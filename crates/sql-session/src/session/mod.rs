@@ -259,7 +259,7 @@ impl Session {
     pub(crate) fn scope(&mut self) -> Result<Scope> {
         let transaction = self.transaction()?;
         let catalog = transaction.catalog().clone();
-        let version = Some(catalog.version()).filter(|_| !transaction.changes_schema());
+        let version = (!transaction.changes_schema()).then_some(catalog.version());
         let values = self.state.settings.current.clone();
         let role = role::current(&self.identity.login, values.role.as_deref(), &catalog)?;
         let mut search_path = values.search_path.clone();

@@ -29,7 +29,7 @@ struct Sign {
 
 pub(super) async fn watch(database: &Database) {
     let mut records = Records::default();
-    for beat in 0.. {
+    for beat in 0..=i64::MAX {
         database.store().sleep(ROUND).await;
         if round(database, beat, &mut records).await.is_err() {
             // While the store fails, the others cannot change their records either.

@@ -37,7 +37,7 @@ impl Drop for LoadRecord {
 
 pub(super) async fn watch(database: &Database) {
     let mut records = Records::default();
-    for beat in 0.. {
+    for beat in 0..=i64::MAX {
         database.store().sleep(database.limits().silence * 2).await;
         // The next round tries again, and clients hear of a store that fails.
         let _ = round(database, beat, &mut records).await;

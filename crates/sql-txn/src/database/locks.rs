@@ -59,7 +59,7 @@ type Silence = ((u64, Option<Bytes>), u32);
 
 pub(super) async fn watch(database: &Database) {
     let mut silence = Silence::default();
-    for number in 0.. {
+    for number in 0..=i64::MAX {
         database.store().sleep(database.limits().silence / PATIENCE).await;
         // The next round tries again, and clients hear of a store that fails.
         let _ = round(database, number, &mut silence).await;

@@ -71,7 +71,7 @@ impl Cursor {
     pub(super) fn decode(self, content: &[u8]) -> Option<(&[u8], Self)> {
         let (length, expected) = self.head(content)?;
         let body = content.get(self.offset as usize + HEAD..)?.get(..length as usize)?;
-        Some((body, self.after(body)?)).filter(|_| checksum(self.seed, body) == expected)
+        (checksum(self.seed, body) == expected).then_some((body, self.after(body)?))
     }
 
     /// Returns whether a record begins anywhere after the one that begins here.

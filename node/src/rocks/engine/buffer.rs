@@ -112,7 +112,7 @@ impl State {
 #[cfg(test)]
 pub(super) mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use store::storage::engine::{Cursor, Engine, Span, View};
     use store::storage::key::{version, versions_span};
     use store::storage::memory::MemoryEngine;

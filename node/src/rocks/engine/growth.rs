@@ -102,7 +102,7 @@ impl Growth {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use rand::Rng;
+    use rand::RngExt;
     use store::storage::engine::{Batch, Engine, Span};
     use tempfile::TempDir;
 

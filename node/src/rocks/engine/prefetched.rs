@@ -81,7 +81,7 @@ impl Prefetched {
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use store::storage::engine::{Batch, Engine};
     use store::storage::key::version;
     use store::storage::memory::MemoryEngine;

@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 
 /// How popular the accounts are.

@@ -31,7 +31,9 @@ impl Member {
 /// Returns how to start each member of a new cluster.
 pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16]) -> Vec<Plan> {
     let members: Vec<_> = ports
-        .chunks_exact(3)
+        .as_chunks::<3>()
+        .0
+        .iter()
         .enumerate()
         .map(|(number, ports)| Member::new(format!("etcd-{}", number + 1), ports))
         .collect();

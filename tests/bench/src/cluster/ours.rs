@@ -38,7 +38,9 @@ pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16], first: usize) -
     let certificates =
         |number| setup.tls.as_ref().map(|tls| format!("--tls-dir={}", tls.of(first + number).path.display()));
     ports
-        .chunks_exact(3)
+        .as_chunks::<3>()
+        .0
+        .iter()
         .enumerate()
         .map(|(number, ports)| {
             let name = format!("kv-node-{}", number + 1);

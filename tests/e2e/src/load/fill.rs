@@ -3,7 +3,7 @@
 use client::{Client, Error};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 
 /// Concurrent writes.
 const AT_ONCE: usize = 8;

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use client::{Client, Error, Tls};
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -88,7 +88,7 @@ pub async fn run(options: Options, stop: watch::Receiver<bool>) -> Result<Report
             shared: if options.scan { SCANNED_KEYS } else { SHARED },
             left: Arc::clone(&left),
             written: Arc::clone(&written),
-            random: StdRng::from_os_rng(),
+            random: rand::make_rng(),
             count: 0,
         };
         writers.spawn(writer.run(stop.clone()));
@@ -141,7 +141,7 @@ impl Writer {
                 _ = stop.wait_for(|stop| *stop) => return history,
             }
             let taken =
-                self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+                self.left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
             if taken.is_err() {
                 return history;
             }

@@ -18,6 +18,7 @@ pub struct Gateway {
 
 pub fn http_client() -> ClientBuilder {
     // Another test may have installed it.
+    #[expect(deprecated, reason = "all programs use ring, like the crate tls")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     Client::builder().no_proxy().http1_only().tls_certs_only([]).timeout(Duration::from_secs(30))
 }

@@ -5,7 +5,7 @@ use client::{Client, Scan, Write};
 use futures_util::TryStreamExt;
 use process_tests::say;
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use testing::{Cluster, Options, wait_until};
 
 use crate::faults::alone;

@@ -151,7 +151,7 @@ impl Machine {
         if bytes.len() != SNAPSHOT_BYTES {
             return None;
         }
-        let mut numbers = bytes.chunks_exact(8).map(|c| c.try_into().map(u64::from_be_bytes).unwrap_or(0));
+        let mut numbers = bytes.as_chunks().0.iter().copied().map(u64::from_be_bytes);
         let values = std::array::from_fn(|_| numbers.next().unwrap_or(0));
         let [chain, index, term] = std::array::from_fn(|_| numbers.next().unwrap_or(0));
         let applied = LogPosition::new(LogIndex(index), raft::Term(term));

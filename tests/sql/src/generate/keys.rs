@@ -1,6 +1,6 @@
 //! A table whose keys have a different type in each seed, and values at the edges of that type.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Generator;
 

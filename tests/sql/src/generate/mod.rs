@@ -14,7 +14,7 @@ use std::fmt;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::{Oracle, Protocol};
 use grammar::Kind;

@@ -1,6 +1,6 @@
 //! Queries over the tables.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Generator;
 use super::grammar::{KINDS, Kind};

@@ -1,6 +1,6 @@
 //! Statements that keep something in their session: prepared statements, cursors and sequences.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Generator;
 use super::table::TABLES;

@@ -1,6 +1,6 @@
 //! The tables of a seed. They have the same columns, but keys, indexes and constraints of their own.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::Generator;
@@ -66,7 +66,7 @@ impl Generator {
 
     fn index_columns(&mut self) -> String {
         let count = self.random.random_range(1..=3);
-        let columns = Vec::from_iter(COLUMNS.choose_multiple(&mut self.random, count));
+        let columns = Vec::from_iter(COLUMNS.sample(&mut self.random, count));
         Vec::from_iter(columns.iter().map(|(name, ..)| format!("{name}{}", self.direction()))).join(", ")
     }
 

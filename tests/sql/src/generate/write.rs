@@ -1,6 +1,6 @@
 //! Writes. One that changes several rows can fail in only one way, because the order of the rows is not defined.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Generator;
 use super::table::{COLUMNS, TABLES};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
-use rand::Rng;
+use rand::RngExt;
 use sql_session::{Event, Gateway, Login, Pause, Request, Session, Signal};
 use sql_txn::Database;
 use sql_types::datetime::Timestamp;

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join3, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use rand::Rng;
+use rand::RngExt;
 use sql_session::Gateway;
 use sql_txn::{Database, Limits};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
 use sql_txn::{
     Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, too_large,

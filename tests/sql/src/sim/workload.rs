@@ -1,6 +1,6 @@
 //! The transactions of the clients. They use few keys, so that they meet.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use sql_exec::canary::Canary as Exec;

@@ -53,7 +53,7 @@ impl<E: Engine> Evaluator<'_, E> {
                 Operation::PutWithTtl { key, value, ttl } => {
                     request += self.check_key(&key)? + self.check_value(&value)?;
                     self.check_ttl(ttl)?;
-                    let ttl = Some(ttl).filter(|_| !planted(Canary::TtlDropped));
+                    let ttl = (!planted(Canary::TtlDropped)).then_some(ttl);
                     singles.push(Change { key, value: Some(value), ttl });
                 }
                 Operation::Delete { key } => {

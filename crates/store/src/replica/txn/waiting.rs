@@ -279,7 +279,7 @@ impl Replica {
             locked.push(access);
             false
         });
-        own.expiry = Some(priority).filter(|_| !locked.is_empty());
+        own.expiry = (!locked.is_empty()).then_some(priority);
         own.wanted.add(context, priority, &locked);
         keys
     }

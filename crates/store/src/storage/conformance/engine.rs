@@ -216,7 +216,7 @@ pub(super) fn random_value(rng: &mut Rng) -> Bytes {
 pub(super) fn random_spans(rng: &mut Rng) -> Vec<Span> {
     let mut keys: Vec<_> = (0..2 + 2 * rng.below(2)).map(|_| random_key(rng)).collect();
     keys.sort();
-    keys.chunks_exact(2).map(|pair| Span { start: pair[0].clone(), end: pair[1].clone() }).collect()
+    keys.as_chunks().0.iter().cloned().map(|[start, end]| Span { start, end }).collect()
 }
 
 fn random_batch(rng: &mut Rng, number: u64) -> Batch {

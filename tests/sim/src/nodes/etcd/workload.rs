@@ -88,10 +88,11 @@ impl Draw<'_> {
 
     fn put(&mut self) -> Put {
         let lease = if self.rng.coin() { 0 } else { self.lease() };
+        let (key, value) = (key(self.rng, &KEYS), self.value());
         Put {
-            key: key(self.rng, &KEYS),
-            value: Some(self.value()).filter(|_| self.rng.per_mille(900)),
-            lease: Some(lease).filter(|_| self.rng.per_mille(900)),
+            key,
+            value: self.rng.per_mille(900).then_some(value),
+            lease: self.rng.per_mille(900).then_some(lease),
             with_previous: self.rng.coin(),
         }
     }
