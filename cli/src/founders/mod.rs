@@ -18,8 +18,8 @@ use crate::failure::Failure;
 use crate::wall_time;
 
 /// Chooses what is new about a cluster. Fails unless the clock of this machine agrees with the lower median of the nodes'
-/// clocks. A time that is ahead would stay in the timestamps for good. With one that is behind, the new cluster would seem
-/// older than the last backup of the old one.
+/// clocks. A time that is ahead would stay in the timestamps for good. With one that is behind, a restored cluster would
+/// seem older than the last backup of the old one.
 pub fn beginning(nodes: &[Founder], clock_above: Option<u64>) -> Result<Beginning, Failure> {
     let own = wall_time();
     let mut clocks: Vec<_> = nodes.iter().filter_map(Founder::wall_time).collect();

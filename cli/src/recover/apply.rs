@@ -1,7 +1,7 @@
 //! Carries out a recovery.
 
 use clap::Args as ClapArgs;
-use founding::plan::is_recovery;
+use founding::plan::{Beginning, is_recovery};
 use founding::recovery::Assessment;
 use futures_util::future::try_join_all;
 use proto::admin::v1::FoundingPlan;
@@ -81,7 +81,9 @@ impl Apply {
     async fn halt(&self, survivors: &mut Survivors) -> Result<FoundingPlan, Failure> {
         let shown = survivors.assess().await?;
         self.check(&shown)?;
-        self.plan(&shown, survivors)?;
+        // Only checked before the halt: afterwards, a leader no longer corrects its clock by those of the other voters.
+        let beginning = beginning(&survivors.nodes, self.clock_above)?;
+        self.plan(&beginning, &shown, survivors)?;
         try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
         let assessment = survivors.assess().await.map_err(left_halted)?;
         if assessment.is_worse_than(&shown) {
@@ -89,7 +91,7 @@ impl Apply {
             let why = "more would be lost than the plan has shown, so the nodes were released: plan again";
             return Err(Failure::Refused(why.to_owned()));
         }
-        self.plan(&assessment, survivors).map_err(left_halted)
+        self.plan(&beginning, &assessment, survivors).map_err(left_halted)
     }
 
     fn check(&self, assessment: &Assessment) -> Result<(), Failure> {
@@ -105,8 +107,13 @@ impl Apply {
         Err(Failure::Refused(why.to_owned()))
     }
 
-    fn plan(&self, assessment: &Assessment, survivors: &Survivors) -> Result<FoundingPlan, Failure> {
-        let plan = assessment.plan(&beginning(&survivors.nodes, self.clock_above)?, &self.hash);
+    fn plan(
+        &self,
+        beginning: &Beginning,
+        assessment: &Assessment,
+        survivors: &Survivors,
+    ) -> Result<FoundingPlan, Failure> {
+        let plan = assessment.plan(beginning, &self.hash);
         let mut plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
         for (founder, node) in plan.founders.iter_mut().zip(&survivors.nodes) {
             founder.peer_address = peer_address(&node.endpoint, &node.status);

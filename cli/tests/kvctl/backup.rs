@@ -200,14 +200,19 @@ async fn a_machine_with_a_wrong_clock_spoils_no_backup() {
     kvctl(&empty.nodes, &["restore", place]).success();
 }
 
-#[tokio::test]
-async fn a_leader_with_a_wrong_clock_stops_no_backup() {
-    let (mut cluster, folder) = (Cluster::start(3, Options::default()).await, Folder::new());
-    cluster.node_mut(1).restart_with_faketime(&[("FAKETIME", "+30d")]).await;
+/// Gives node 1 a wrong clock, and makes it the leader.
+pub async fn lead_with_clock(error: &str, cluster: &mut Cluster) {
+    cluster.node_mut(1).restart_with_faketime(&[("FAKETIME", error)]).await;
     wait_until("node 1 leads, and knows that its clock is wrong", async || {
         kvctl(&cluster.nodes, &["admin", "transfer", "1"]);
         Some(cluster.leader().await).filter(|leader| leader.node == 1 && leader.skewed_clocks == [1])
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_leader_with_a_wrong_clock_stops_no_backup() {
+    let (mut cluster, folder) = (Cluster::start(3, Options::default()).await, Folder::new());
+    lead_with_clock("+30d", &mut cluster).await;
     kvctl(&cluster.nodes, &["backup", &folder.path("place")]).success();
 }

@@ -7,7 +7,7 @@ use proto::admin::v1::{
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
-use crate::backup::{WRONG_CLOCK, contents, fill, filled, with_clock};
+use crate::backup::{WRONG_CLOCK, contents, fill, filled, lead_with_clock, with_clock};
 use crate::ranges::ranges;
 use crate::{begin, kvctl};
 
@@ -144,6 +144,18 @@ async fn a_range_without_any_copy_is_only_given_up_on_request() {
     assert!(after.iter().all(|row| before.contains(row) && state(&row["key"]) != "lost"), "{shown:?}");
     assert_eq!(state(&"e000".into()), "lost");
     fill(&cluster.nodes, "e", "second");
+}
+
+/// A leader reports the median of the voters' clocks. Once it is halted, it only knows its own.
+#[tokio::test]
+async fn a_leader_with_a_wrong_clock_stops_no_recovery_halfway() {
+    let mut cluster = filled(3).await;
+    cluster.set_replication(1).await;
+    cluster.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
+    lead_with_clock("-5m", &mut cluster).await;
+    cluster.nodes.truncate(2);
+    let (_, hash) = plan(&cluster.nodes, "3");
+    kvctl(&cluster.nodes, &["recover", "apply", &hash, "--timeout", "2s", "--accept-empty"]).success();
 }
 
 /// Takes the first steps of a recovery of these nodes, and stores its plan on the first one. Returns the hash.
