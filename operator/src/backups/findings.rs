@@ -64,7 +64,7 @@ fn note(status: &mut KvBackupScheduleStatus, summary: Summary, pod: &Pod, at: Ti
     let verified = summary.verified.filter(|time| !is_ahead(time, now));
     status.verified = status.verified.take().max(verified.map(whole));
     let newest = times.into_iter().map(|(_, to)| whole(to)).max();
-    // An old run only seems to be the last one if the clock of its machine was ahead.
+    // An old run can seem to be the last one, if it took long or the clock of its machine was ahead.
     let is_outdated = newest < status.newest && pod.creation_timestamp() < status.read_at;
     // Of two runs that end within the same second, the one that has seen more counts.
     if !is_outdated && (Some(&at), &newest) > (status.read_at.as_ref(), &status.newest) {

@@ -162,7 +162,7 @@ async fn times_from_a_clock_that_is_ahead_are_not_kept() {
 }
 
 #[tokio::test]
-async fn only_a_later_run_takes_the_newest_backup_back() {
+async fn only_a_later_run_lowers_the_newest_time() {
     let world = World::new().await;
     let context = context(&world, Some(cluster(json!({}))));
     put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "trials": "0 6 * * *" }));
