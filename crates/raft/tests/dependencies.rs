@@ -141,6 +141,8 @@ fn metadata(root: &Path) -> Value {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(["metadata", "--format-version", "1", "--locked", "--all-features"])
+        // On WebAssembly, for which nothing here is built, random numbers lead to tokio.
+        .args(["--filter-platform", "host-tuple"])
         .current_dir(root)
         .output()
         .expect("cargo runs");

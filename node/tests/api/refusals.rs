@@ -270,7 +270,7 @@ async fn idle_readers_take_no_memory_from_others() {
     raw.connection.abort();
     testing::wait_until("the memory is released", async || {
         let (_, page) = testing::get(cluster.node(1).http_address(), "/metrics").unwrap();
-        page.contains("\nkvcluster_unread_answer_bytes{} 0.0\n").then_some(())
+        page.contains("\nkvcluster_unread_answer_bytes 0.0\n").then_some(())
     })
     .await;
 }
