@@ -1,5 +1,6 @@
 //! Calls to the administration service.
 
+use std::error::Error;
 use std::time::{Duration, Instant};
 
 use client::{status_detail, status_message};
@@ -143,6 +144,16 @@ pub fn detail(status: &Status) -> Option<AdminErrorDetail> {
     status_detail(status, "kvcluster.admin.v1.AdminErrorDetail")
 }
 
+/// Returns whether a call has ended without saying what became of it.
+pub fn is_unanswered(status: &Status) -> bool {
+    match status.code() {
+        Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => true,
+        // A status with a source is not from the node: tonic has made it from a stream that was reset.
+        Code::Internal => status.source().is_some(),
+        _ => false,
+    }
+}
+
 /// Converts the error of a change. Unless the node says that it refused the change, it may have been made or may still
 /// be.
 pub fn change_failure(status: Status) -> Failure {
@@ -150,7 +161,7 @@ pub fn change_failure(status: Status) -> Failure {
         Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled if detail(&status).is_some() => {
             refusal(status)
         }
-        Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => {
+        _ if is_unanswered(&status) => {
             let why = status_message(&status);
             let what = "the change may have been made or may still be: check `kvctl admin status`";
             Failure::Unknown(format!("{what} ({why})"))
@@ -183,9 +194,7 @@ pub fn refusal(status: Status) -> Failure {
     }
     let message = status_message(&status);
     match status.code() {
-        Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => {
-            Failure::Unavailable(message)
-        }
+        _ if is_unanswered(&status) => Failure::Unavailable(message),
         Code::PermissionDenied | Code::Unauthenticated => client::Error::Denied { message }.into(),
         _ => Failure::Refused(message),
     }
@@ -203,5 +212,14 @@ mod tests {
             assert!(matches!(refusal(Status::new(code, "broken")), Failure::Unavailable(_)));
         }
         assert!(matches!(change_failure(Status::invalid_argument("no")), Failure::Refused(_)));
+    }
+
+    #[test]
+    fn a_stream_that_was_reset_is_no_refusal() {
+        let mut reset = Status::internal("h2 protocol error");
+        reset.set_source(std::sync::Arc::new(std::io::Error::other("reset")));
+        assert!(matches!(change_failure(reset.clone()), Failure::Unknown(_)));
+        assert!(matches!(refusal(reset), Failure::Unavailable(_)));
+        assert!(matches!(refusal(Status::internal("from the node")), Failure::Refused(_)));
     }
 }

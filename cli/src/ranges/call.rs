@@ -10,7 +10,7 @@ use proto::admin::v1::ranges_client::RangesClient;
 use tokio::time::sleep;
 use tonic::{Code, Response, Status};
 
-use crate::admin::call::{PAUSE, detail, glance_at_leader, leader, refusal};
+use crate::admin::call::{PAUSE, detail, glance_at_leader, is_unanswered, leader, refusal};
 use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
 use crate::tolerance::warn_of_risks;
@@ -127,7 +127,7 @@ impl<'a, Client: Clone> Nodes<'a, Client> {
                 (Some(Kind::NotLeader(_) | Kind::NotNow(_)), _) | (Some(_), Code::Unimplemented) => {
                     self.turn.set(turn + 1);
                 }
-                (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown) => {
+                (None, _) if is_unanswered(&status) => {
                     *unanswered = true;
                     self.turn.set(turn + 1);
                 }
