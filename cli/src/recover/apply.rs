@@ -81,7 +81,7 @@ impl Apply {
     async fn halt(&self, survivors: &mut Survivors) -> Result<FoundingPlan, Failure> {
         let shown = survivors.assess().await?;
         self.check(&shown)?;
-        // Only checked before the halt: afterwards, a leader no longer corrects its clock by those of the other voters.
+        // The clocks are only checked before the halt. Afterwards, a leader no longer corrects its own by the other voters'.
         let beginning = beginning(&survivors.nodes, self.clock_above)?;
         self.plan(&beginning, &shown, survivors)?;
         try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
