@@ -4,20 +4,16 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 
-use testing::{Cluster, Options, Signal};
+use testing::{Cluster, Options, Signal, built};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::Connection;
 
-/// Returns the value of `KV_SQL_BINARY`, or the program that cargo has built near this one.
+/// Returns the value of `KV_SQL_BINARY`, or the program that cargo has built.
 #[must_use]
 pub fn kv_sql() -> PathBuf {
-    std::env::var_os("KV_SQL_BINARY").map(PathBuf::from).unwrap_or_else(|| {
-        let this = std::env::current_exe().unwrap();
-        let mut near = this.ancestors().map(|folder| folder.join("kv-sql"));
-        near.find(|path| path.is_file()).expect("there is no kv-sql: run dev/build first")
-    })
+    std::env::var_os("KV_SQL_BINARY").map_or_else(|| built("kv-sql"), PathBuf::from)
 }
 
 /// A gateway on loopback. It is killed when this is dropped.
