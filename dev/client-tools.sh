@@ -12,13 +12,18 @@ tools=$KVCLUSTER_CACHE/tools/clients-$({
   cat clients/python/{pyproject.toml,requirements-dev.txt}
 } | sha256sum | cut -c 1-12)
 
+# fetch_modules FOLDER: downloads the dependencies of a Go module. Unlike a plain "go mod download", this includes what
+# "go mod tidy" needs.
+fetch_modules() {
+  awk '$2 !~ /go.mod$/ { print $1 "@" $2 }' "$1/go.sum" | xargs go -C "$1" mod download
+}
+
 # fetch_tools: downloads whatever is missing. Afterwards the Python package can be installed from $tools/wheels alone.
 fetch_tools() (
   mkdir -p "$tools"
   exec 8>"$tools/.lock"
   flock 8
-  # Unlike a plain "go mod download", this includes what "go mod tidy" needs.
-  awk '$2 !~ /go.mod$/ { print $1 "@" $2 }' clients/go/go.sum | xargs go -C clients/go mod download || exit
+  fetch_modules clients/go || exit
   if [ -e "$tools/complete" ]; then exit; fi
   for generator in "${generators[@]}"; do GOBIN=$tools/bin go install "$generator" || exit; done
   python3 -m venv --clear "$tools/python" &&
