@@ -6,7 +6,8 @@
 //! The value becomes as many letters as it has bytes on the wire, so no frame changes its length. Its entry in HPACK's
 //! table (RFC 7541) gets no larger than the client's, so the node still has all entries that the client may refer to.
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+use super::preface::PREFACE;
+
 const NAME: &[u8] = b":authority";
 /// Shorter values stay. They are no lists, and only they may be longer in Huffman's code than without it.
 const SHORTEST: u8 = 12;

@@ -13,6 +13,7 @@ use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use super::Answers;
 use super::authority::Authorities;
+use super::preface::FirstBytes;
 
 /// The maximum number of bytes that wait for the next flush: about ten small answers.
 const HELD: usize = 4 << 10;
@@ -47,10 +48,8 @@ pub struct Connection<S> {
     answers: Answers,
     /// How often the client had read answers at the last tick.
     answers_read: Option<usize>,
-    /// Whether the client speaks HTTP/1.1. `None` until it has sent something, if it may do that.
-    is_http1: Option<bool>,
     /// Only on the port for etcd's clients.
-    authorities: Option<Authorities>,
+    for_etcd: Option<(FirstBytes, Authorities)>,
     /// Released when the connection is dropped.
     _place: OwnedSemaphorePermit,
 }
@@ -67,26 +66,14 @@ impl<S> Connection<S> {
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let held = BytesMut::new();
         let (heard, flushed, answers_read) = (false, true, None);
-        Self {
-            socket,
-            held,
-            heard,
-            look,
-            flushed,
-            answers,
-            answers_read,
-            is_http1: Some(false),
-            authorities: None,
-            _place: place,
-        }
+        Self { socket, held, heard, look, flushed, answers, answers_read, for_etcd: None, _place: place }
     }
 
     /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response, and the authorities
     /// that etcd's clients send in HTTP/2.
     #[must_use]
     pub fn with_http1(self, is_allowed: bool) -> Self {
-        let authorities = is_allowed.then(Authorities::default);
-        Self { is_http1: (!is_allowed).then_some(false), authorities, ..self }
+        Self { for_etcd: is_allowed.then(Default::default), ..self }
     }
 }
 
@@ -98,7 +85,7 @@ impl<S: AsyncWrite + Unpin> Connection<S> {
         done: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         while done.is_pending() && self.look.poll_tick(context).is_ready() {
-            let is_http1 = self.is_http1 == Some(true);
+            let is_http1 = self.for_etcd.as_ref().is_some_and(|(first_bytes, _)| first_bytes.are_http1());
             if !std::mem::take(&mut self.heard) && !is_http1 {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
@@ -169,15 +156,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = Pin::new(&mut self.socket).poll_read(context, buffer);
-        if self.is_http1.is_none() && buffer.filled().len() > before {
-            self.is_http1 =
-                Some(buffer.filled()[before..].iter().zip(b"PRI ").any(|(one, other)| one != other));
-        }
-        if let Some(authorities) = &mut self.authorities {
+        let Self { socket, for_etcd, .. } = &mut *self;
+        let read = if let Some((first_bytes, authorities)) = for_etcd {
+            let before = buffer.filled().len();
+            let read = first_bytes.poll_read(socket, context, buffer);
             authorities.overwrite(&mut buffer.filled_mut()[before..]);
-        }
+            read
+        } else {
+            Pin::new(socket).poll_read(context, buffer)
+        };
         self.heard |= read.is_ready();
         self.unless_silent(context, read)
     }
@@ -210,6 +197,7 @@ mod tests {
 
     use super::*;
     use crate::net::ResponseMemory;
+    use crate::net::preface::PREFACE;
 
     /// Accepts at most `takes` bytes of each write, in turns, and records them.
     struct Socket {
@@ -270,6 +258,34 @@ mod tests {
         // The client does not read either.
         let ended = connection.write_all(&[7; 2 * HELD]).await.unwrap_err();
         assert_eq!(ended.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn only_clients_of_http1_may_stay_silent() {
+        const MOST: Duration = Duration::from_millis(5);
+        let after = async |sent: &[u8]| {
+            // The bytes arrive one by one.
+            let (socket, mut client) = tokio::io::duplex(1);
+            let mut connection = Connection::new(socket, place(), answers()).with_http1(true);
+            let mut received = vec![0; sent.len()];
+            tokio::try_join!(client.write_all(sent), connection.read_exact(&mut received)).unwrap();
+            assert_eq!(received, sent);
+            connection.look = tokio::time::interval(MOST);
+            (connection, client)
+        };
+        let (mut connection, _client) = after(b"POST").await;
+        tokio::time::timeout(10 * MOST, connection.read_u8()).await.unwrap_err();
+        let (mut connection, _client) = after(PREFACE).await;
+        assert_eq!(connection.read_u8().await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_connection_may_end_within_the_preface() {
+        let (socket, mut client) = tokio::io::duplex(PREFACE.len());
+        let mut connection = Connection::new(socket, place(), answers()).with_http1(true);
+        client.write_all(&PREFACE[..12]).await.unwrap();
+        drop(client);
+        assert_eq!(connection.read_u8().await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@ mod drain;
 mod listener;
 mod log_throttle;
 mod open_files;
+mod preface;
 mod request_memory;
 mod response_memory;
 mod room;

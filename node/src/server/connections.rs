@@ -110,3 +110,40 @@ pub(super) async fn serve_one<A: Future<Output = Result<Response<Body>, Infallib
         drop(serving.await);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::sync::Semaphore;
+
+    use super::*;
+    use crate::net::{Answers, Connection, ResponseMemory};
+
+    /// Sends `request` in pieces of `size` bytes to a port that serves both protocols. Returns how its answer starts.
+    async fn answer_to(request: &'static [u8], size: usize) -> [u8; 12] {
+        let (socket, client) = tokio::io::duplex(size);
+        let place = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
+        let answers = Answers::new(&Arc::new(ResponseMemory::new(1 << 20)));
+        let connection = TokioIo::new(Connection::new(socket, place, answers).with_http1(true));
+        let service = service_fn(async |_| Ok::<_, Infallible>(Response::new(Body::empty())));
+        tokio::spawn(server().serve_connection(connection, service).into_owned());
+        let (mut reader, mut writer) = tokio::io::split(client);
+        tokio::spawn(async move { writer.write_all(request).await });
+        let mut start = [0; 12];
+        reader.read_exact(&mut start).await.unwrap();
+        start
+    }
+
+    #[tokio::test]
+    async fn both_protocols_are_served_however_their_first_bytes_are_split() {
+        const SETTINGS: u8 = 4;
+        for size in 1..=32 {
+            let answer = answer_to(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", size).await;
+            assert_eq!(answer[3], SETTINGS, "pieces of {size}: {}", answer.escape_ascii());
+            // Both start like HTTP/2's preface, and one is shorter.
+            for request in [&b"PUT / HTTP/1.1\r\n\r\n"[..], b"POST /v3/kv/range HTTP/1.1\r\n\r\n"] {
+                assert_eq!(&answer_to(request, size).await, b"HTTP/1.1 200", "pieces of {size}");
+            }
+        }
+    }
+}
