@@ -18,12 +18,11 @@ const CONTINUATION: u8 = 9;
 const PADDED: u8 = 0x08;
 const PRIORITY: u8 = 0x20;
 
-/// Follows what a client sends, in pieces of any size. It leaves all validation to `h2`.
+/// Follows what a client of HTTP/2 sends, in pieces of any size. It leaves all validation to `h2`.
 #[derive(Debug, Default)]
 pub(super) struct Authorities {
     /// How much of the preface has arrived.
     preface: usize,
-    is_other_protocol: bool,
     head: [u8; HEAD],
     /// How much of the current frame has arrived.
     arrived: usize,
@@ -34,13 +33,9 @@ pub(super) struct Authorities {
 impl Authorities {
     /// Takes the next bytes of the connection.
     pub(super) fn overwrite(&mut self, data: &mut [u8]) {
-        let mut at = 0;
-        while at < data.len() && !self.is_other_protocol {
-            if let Some(expected) = PREFACE.get(self.preface) {
-                self.is_other_protocol = data[at] != *expected;
-                (self.preface, at) = (self.preface + 1, at + 1);
-                continue;
-            }
+        let mut at = data.len().min(PREFACE.len() - self.preface);
+        self.preface += at;
+        while at < data.len() {
             let taken = match self.head.get_mut(self.arrived) {
                 Some(byte) => {
                     *byte = data[at];
@@ -221,15 +216,6 @@ mod tests {
             data.chunks_mut(size).for_each(|piece| authorities.overwrite(piece));
             assert_eq!(data, expected, "{size}");
         }
-    }
-
-    #[test]
-    fn other_protocols_are_left_alone() {
-        let mut sent = connection(b'#', 0);
-        sent[1] = b'O';
-        let mut data = sent.clone();
-        Authorities::default().overwrite(&mut data);
-        assert_eq!(data, sent);
     }
 
     #[test]

@@ -160,7 +160,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
         let read = if let Some((first_bytes, authorities)) = for_etcd {
             let before = buffer.filled().len();
             let read = first_bytes.poll_read(socket, context, buffer);
-            authorities.overwrite(&mut buffer.filled_mut()[before..]);
+            if !first_bytes.are_http1() {
+                authorities.overwrite(&mut buffer.filled_mut()[before..]);
+            }
             read
         } else {
             Pin::new(socket).poll_read(context, buffer)
@@ -277,6 +279,26 @@ mod tests {
         tokio::time::timeout(10 * MOST, connection.read_u8()).await.unwrap_err();
         let (mut connection, _client) = after(PREFACE).await;
         assert_eq!(connection.read_u8().await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn other_protocols_than_http2_are_left_alone() {
+        let received = async |sent: &[u8]| {
+            let socket = tokio::io::join(sent, tokio::io::sink());
+            let mut data = Vec::new();
+            Connection::new(socket, place(), answers())
+                .with_http1(true)
+                .read_to_end(&mut data)
+                .await
+                .unwrap();
+            data
+        };
+        // A HEADERS frame with nothing but an authority of 20 bytes.
+        let http2 = |letter| [PREFACE, &[0, 0, 22, 1, 0, 0, 0, 0, 1, 0x41, 20], &[letter; 20]].concat();
+        let mut sent = http2(b'#');
+        assert_eq!(received(&sent).await, http2(b'x'));
+        sent[1] = b'O';
+        assert_eq!(received(&sent).await, sent);
     }
 
     #[tokio::test]
