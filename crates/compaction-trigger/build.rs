@@ -1,5 +1,5 @@
 //! Compiles the collector.
 
 fn main() {
-    rocksdb_build::compile("src/collector.cc");
+    rocksdb_build::compile();
 }

@@ -1,5 +1,5 @@
 //! Compiles the compressor.
 
 fn main() {
-    rocksdb_build::compile("src/compressor.cc");
+    rocksdb_build::compile();
 }

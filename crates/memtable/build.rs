@@ -1,5 +1,5 @@
 //! Compiles the adapter.
 
 fn main() {
-    rocksdb_build::compile("src/adapter.cc");
+    rocksdb_build::compile();
 }

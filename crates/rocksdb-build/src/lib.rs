@@ -3,31 +3,45 @@
 #![allow(clippy::expect_used, reason = "this is how a build script fails")]
 
 use std::env::{var, var_os};
+use std::fs::read_dir;
 use std::path::PathBuf;
 
-/// Also tells librocksdb-sys where the headers are, if they are not its own. The memtable needs two private ones too, so
+/// Also tells librocksdb-sys where the headers are, if they are not its own. Some extensions need private ones too, so
 /// this must be the folder `include` of RocksDB's sources.
 const INCLUDE: &str = "ROCKSDB_INCLUDE_DIR";
 /// The headers that the extensions share. A build script runs in the folder of its own crate.
 const SHARED: &str = "../rocksdb-build/include";
+/// The private headers need these. Without the last two, they would refer to counters that only some builds of RocksDB have.
+const DEFINES: [&str; 5] =
+    ["NDEBUG", "ROCKSDB_PLATFORM_POSIX", "HAVE_ALIGNED_NEW", "NPERF_CONTEXT", "NIOSTATS_CONTEXT"];
 
-/// Compiles and links `source` for the calling build script.
+/// Compiles and links the C++ in the folder `src` for the calling build script. `CANARY` is defined if its crate has that
+/// feature on.
 ///
 /// # Panics
 /// If that fails, or its crate does not depend on librocksdb-sys.
-pub fn compile(source: &str) {
+pub fn compile() {
     let bindings = var_os("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys names its folder");
     let headers = PathBuf::from(bindings).join(var_os(INCLUDE).unwrap_or_else(|| "rocksdb/include".into()));
-    println!("cargo::rerun-if-changed={source}");
+    println!("cargo::rerun-if-changed=src");
     println!("cargo::rerun-if-changed={SHARED}");
     println!("cargo::rerun-if-env-changed={INCLUDE}");
+    let files = read_dir("src").expect("the crate has sources").map(|file| file.expect("a source").path());
+    let mut sources: Vec<_> = files.filter(|path| path.extension().is_some_and(|of| of == "cc")).collect();
+    sources.sort();
+    let system = match var("CARGO_CFG_TARGET_OS").as_deref() {
+        Ok("linux") => Some("OS_LINUX"),
+        Ok("macos") => Some("OS_MACOSX"),
+        _ => None,
+    };
+    let canary = var_os("CARGO_FEATURE_CANARY").map(|_| "CANARY");
     cc::Build::new()
         .cpp(true)
         .std("c++23")
-        .define("NDEBUG", "1")
+        .flags(DEFINES.into_iter().chain(system).chain(canary).map(|name| format!("-D{name}")))
         // Hides the warnings about these headers.
         .flags([format!("-isystem{}", headers.display()), format!("-isystem{}/..", headers.display())])
         .include(SHARED)
-        .file(source)
+        .files(sources)
         .compile(&var("CARGO_PKG_NAME").expect("cargo names the package"));
 }

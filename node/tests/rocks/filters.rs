@@ -1,4 +1,4 @@
-//! A get or a condition only reads the tables that have its key, and none if a memtable has it.
+//! A get or a condition only reads the tables that may have the version that it wants, and none if a memtable has it.
 
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, Term};
@@ -88,6 +88,23 @@ fn gets_of_keys_that_were_just_written_read_no_table() {
     let before = cached();
     assert!((0..KEYS).all(|key| seek(&view, 2 * key, 9) == Some(2)));
     assert_eq!(cached(), before);
+}
+
+#[test]
+fn gets_of_overwritten_keys_read_only_the_newest_table() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let engine = with_even_keys(&folder);
+    for at in 2..=3 {
+        // The first call changes the options for new tables.
+        engine.keep_up().expect("the engine should keep up");
+        write(&engine, (0..KEYS).map(|key| 2 * key), at);
+        engine.flush().expect("the flush should succeed");
+    }
+    let (view, cached) = (engine.view(), || engine.gauge().levels().cache_bytes);
+    let before = cached();
+    assert!((0..KEYS).all(|key| seek(&view, 2 * key, 9) == Some(3)));
+    let read = cached() - before;
+    assert!(read < u64::from(KEYS) * VALUE as u64 * 3 / 2, "{read} bytes were read");
 }
 
 #[test]

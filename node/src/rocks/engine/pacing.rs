@@ -18,6 +18,8 @@ use crate::rocks::space::needed_bytes;
 
 /// A compaction pauses after this many keys, which is a few milliseconds of work.
 const KEYS: u32 = 4_096;
+/// It asks for the prefix of each key twice: for the Bloom filter, and for the table's least suffix.
+const CALLS: u32 = 2 * KEYS;
 /// The longest pause. The time since the one before may have been spent between two compactions.
 const LONGEST_PAUSE: Duration = Duration::from_millis(50);
 /// Compactions work for at least this share of the time.
@@ -39,7 +41,7 @@ const VALID: Duration = Duration::from_secs(3);
 static PACE: Mutex<Pace> = Mutex::new(Pace { share: None, waiters: 0 });
 
 thread_local! {
-    /// The keys that this thread has seen since its last pause.
+    /// The prefixes that this thread has asked for since its last pause.
     static SEEN: Cell<u32> = const { Cell::new(0) };
     /// When that pause ended.
     static RESUMED: Cell<Option<Instant>> = const { Cell::new(None) };
@@ -74,7 +76,7 @@ impl Pace {
 
 /// Counts a key whose prefix RocksDB asks for, and pauses now and then if that is for a compaction.
 pub(super) fn count_key() {
-    SEEN.set((SEEN.get() + 1) % KEYS);
+    SEEN.set((SEEN.get() + 1) % CALLS);
     if SEEN.get() == 0 && IS_COMPACTING.with(|is| *is) {
         let pace = *Pace::lock();
         pace.keep(Instant::now());

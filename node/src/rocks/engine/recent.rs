@@ -1,4 +1,4 @@
-//! Shares one view among all reads between two changes. Creating a view and its iterator costs more than a get.
+//! Shares one view among all reads between two changes. Creating a view takes a lock of the whole database.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -30,7 +30,7 @@ impl Recent {
         std::mem::take(&mut self.state().reads)
     }
 
-    /// Makes a change. Like any view, the one that is dropped here has kept replaced files and memtables alive.
+    /// Makes a change. Like any view, the one that is dropped here has kept replaced entries alive.
     pub(super) fn during<T>(&self, change: impl FnOnce() -> T) -> T {
         let mut state = self.state();
         state.changes += 1;
@@ -41,8 +41,8 @@ impl Recent {
         result
     }
 
-    /// Drops the view after a flush. It would keep the flushed memtable alive, and gets would stop there even if versions
-    /// were written out of order.
+    /// Drops the view after a flush. Its prefetches have stopped at the memtable, even if versions were written out of
+    /// order.
     pub(super) fn forget(&self) {
         let outdated = self.state().view.take();
         drop(outdated);
@@ -93,6 +93,7 @@ mod tests {
         for at in [2, 1] {
             put(&engine, at);
             newest();
+            engine.prefetch_version(version(b"key", Timestamp::MAX)).unwrap();
             engine.flush().unwrap();
         }
         assert_eq!(newest(), Some(version(b"key", Timestamp(2))));

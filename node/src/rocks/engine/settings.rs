@@ -74,7 +74,10 @@ impl EngineSettings {
         }
         // A get does not know the timestamp of its version, so the filters leave that out. Each table has this name, and
         // its filter is only used while the name is the same.
-        options.set_prefix_extractor(SliceTransform::create("kvcluster.filter_prefix.1", prefix, None));
+        point_lookup::install(
+            &mut options,
+            SliceTransform::create("kvcluster.filter_prefix.1", prefix, None),
+        );
         options.set_memtable_prefix_bloom_ratio(0.02);
         let cache = cache(self.cache_bytes);
         options.set_block_based_table_factory(&tables(&cache));

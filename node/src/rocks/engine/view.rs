@@ -1,9 +1,9 @@
 //! Consistent views, based on RocksDB's snapshots.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use rocksdb::{DBRawIterator, ReadOptions, ReadTier, Snapshot};
+use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
 use self_cell::self_cell;
 use store::storage::engine::{Cursor, EngineError, Span, View};
 
@@ -17,29 +17,10 @@ use crate::rocks::database::Database;
 pub struct RocksView {
     pinned: Arc<Pinned>,
     /// `None` in a view that is read in passing. Its cursors do not fill the cache, and it may last for long.
-    reused: Option<Arc<Reused>>,
+    prefetched: Option<Arc<Prefetched>>,
     /// Why the view lacks a write. All reads fail with this, instead of returning outdated values.
     failure: Option<Arc<EngineError>>,
 }
-
-/// What one read of a view leaves for the next.
-struct Reused {
-    seekers: Seekers,
-    prefetched: Prefetched,
-}
-
-/// The seekers that have sought a version, and can do so again.
-type Idle<'a> = Mutex<Vec<Seeker<'a>>>;
-
-self_cell!(
-    /// A snapshot with its idle seekers, at most one for each thread. They keep the memtables and files of their time.
-    struct Seekers {
-        owner: Arc<Pinned>,
-
-        #[not_covariant]
-        dependent: Idle,
-    }
-);
 
 self_cell!(
     /// A snapshot, and the database that it belongs to.
@@ -54,17 +35,15 @@ self_cell!(
 impl RocksView {
     pub(super) fn new(database: Arc<Database>) -> Self {
         let pinned = Arc::new(Pinned::new(database, |database| database.db.snapshot()));
-        let seekers = Seekers::new(Arc::clone(&pinned), |_| Idle::default());
-        let reused = Reused { seekers, prefetched: Prefetched::default() };
-        Self { pinned, reused: Some(Arc::new(reused)), failure: None }
+        Self { pinned, prefetched: Some(Arc::default()), failure: None }
     }
 
     /// Implements [`Engine::prefetch_version`](store::storage::engine::Engine::prefetch_version).
     pub(super) fn prefetch_version(&self, version: &[u8]) -> Result<(), EngineError> {
-        let Some(reused) = &self.reused else { return Ok(()) };
-        let found = reused.seekers.seek(version, |key, value| Seek::new(version, Some((key, value))))?;
+        let Some(prefetched) = &self.prefetched else { return Ok(()) };
+        let found = self.search(version, |key, value| Seek::new(version, Some((key, value))))?;
         if let Some(seek) = found.unwrap_or_else(|| Seek::new(version, None)) {
-            reused.prefetched.keep(seek);
+            prefetched.keep(seek);
         }
         Ok(())
     }
@@ -77,65 +56,24 @@ impl RocksView {
     fn check(&self) -> Result<(), EngineError> {
         self.failure.as_deref().map_or(Ok(()), |error| Err(error.clone()))
     }
-}
 
-impl Seekers {
-    /// Calls [`Seeker::seek`] of an idle seeker, or of a new one.
-    fn seek<T>(
+    /// Implements [`View::seek_version`], without what was prefetched.
+    fn search<T>(
         &self,
         version: &[u8],
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
-        self.with_dependent(|pinned, idle| {
-            let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let spare = idle().pop();
-            let mut seeker = spare.unwrap_or_else(|| Seeker::new(pinned));
-            let found = seeker.seek(version, found)?;
-            idle().push(seeker);
-            Ok(found)
+        let snapshot = self.pinned.borrow_dependent();
+        point_lookup::seek(&self.pinned.borrow_owner().db, snapshot, version, found).or_else(|found| {
+            let mut options = read_options();
+            // Only finds versions of the same user key, and skips the tables without any.
+            options.set_prefix_same_as_start(true);
+            let mut iterator = snapshot.raw_iterator_opt(options);
+            iterator.seek(version);
+            check(&iterator)?;
+            Ok(iterator.item().map(|(key, value)| found(key, value)))
         })
     }
-}
-
-/// Finds versions of single keys. It looks in the memtables first, because an iterator seeks in every table that has the
-/// key, and a key that is often written is in all of them.
-struct Seeker<'a> {
-    pinned: &'a Pinned,
-    memtables: DBRawIterator<'a>,
-    /// Created when it is first needed.
-    everything: Option<DBRawIterator<'a>>,
-}
-
-impl<'a> Seeker<'a> {
-    fn new(pinned: &'a Pinned) -> Self {
-        Self { pinned, memtables: key_iterator(pinned, ReadTier::Memtable), everything: None }
-    }
-
-    /// Implements [`View::seek_version`].
-    fn seek<T>(
-        &mut self,
-        version: &[u8],
-        found: impl FnOnce(&[u8], &[u8]) -> T,
-    ) -> Result<Option<T>, EngineError> {
-        // The versions of a key are written and flushed in order, so those in tables are older than any that is found here.
-        self.memtables.seek(version);
-        check(&self.memtables)?;
-        if let Some((key, value)) = self.memtables.item() {
-            return Ok(Some(found(key, value)));
-        }
-        let everything = self.everything.get_or_insert_with(|| key_iterator(self.pinned, ReadTier::All));
-        everything.seek(version);
-        check(everything)?;
-        Ok(everything.item().map(|(key, value)| found(key, value)))
-    }
-}
-
-/// Returns an iterator that only finds versions of the user key that it seeks, and skips the tables without any.
-fn key_iterator(pinned: &Pinned, tier: ReadTier) -> DBRawIterator<'_> {
-    let mut options = read_options();
-    options.set_prefix_same_as_start(true);
-    options.set_read_tier(tier);
-    pinned.borrow_dependent().raw_iterator_opt(options)
 }
 
 fn read_options() -> ReadOptions {
@@ -151,7 +89,7 @@ impl View for RocksView {
     type Cursor<'a> = RocksCursor<'a>;
 
     fn in_passing(self) -> Self {
-        Self { reused: None, ..self }
+        Self { prefetched: None, ..self }
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -167,12 +105,9 @@ impl View for RocksView {
         found: impl FnOnce(&[u8], &[u8]) -> T,
     ) -> Result<Option<T>, EngineError> {
         self.check()?;
-        let Some(reused) = &self.reused else {
-            return Seeker::new(&self.pinned).seek(&version, found);
-        };
-        match reused.prefetched.take(&version) {
+        match self.prefetched.as_ref().and_then(|prefetched| prefetched.take(&version)) {
             Some(seek) => Ok(seek.found.map(|(key, value)| found(&key, &value))),
-            None => reused.seekers.seek(&version, found),
+            None => self.search(&version, found),
         }
     }
 
@@ -182,7 +117,7 @@ impl View for RocksView {
             let mut options = read_options();
             options.set_total_order_seek(true);
             // Reads of single keys always fill the cache, or each of them could read a whole filter again.
-            options.fill_cache(self.reused.is_some());
+            options.fill_cache(self.prefetched.is_some());
             options.set_iterate_lower_bound(&span.start[..]);
             options.set_iterate_upper_bound(&span.end[..]);
             self.pinned.borrow_dependent().raw_iterator_opt(options)
@@ -258,13 +193,18 @@ mod tests {
         batch.put(version(b"small", Timestamp(5)), "value");
         batch.put(version(b"large", Timestamp(5)), vec![7; 64 << 10]);
         engine.write(batch).unwrap();
-        let reused = engine.view().reused.unwrap();
-        let take_seeker = || reused.seekers.with_dependent(|_, idle| idle.lock().unwrap().pop().is_some());
+        let prefetched = engine.view().prefetched.unwrap();
         let is_sought_again = |(key, at): (&str, u64)| {
-            engine.prefetch_version(version(key.as_bytes(), Timestamp::MAX)).unwrap();
-            assert!(take_seeker());
-            engine.seek_version(version(key.as_bytes(), Timestamp(at)), |_, _| ()).unwrap();
-            take_seeker()
+            let (newest, wanted) =
+                (version(key.as_bytes(), Timestamp::MAX), version(key.as_bytes(), Timestamp(at)));
+            engine.prefetch_version(newest.clone()).unwrap();
+            // Marks what was kept, which a search would not find.
+            if let Some(mut seek) = prefetched.take(&newest) {
+                seek.found.get_or_insert((version(key.as_bytes(), Timestamp(0)), Vec::new())).1 =
+                    "kept".into();
+                prefetched.keep(seek);
+            }
+            engine.seek_version(wanted, |_, value| value == b"kept").unwrap() != Some(true)
         };
         assert_eq!([("small", 9), ("small", 5), ("absent", 9)].map(is_sought_again), [false; 3]);
         assert_eq!([("small", 4), ("large", 9)].map(is_sought_again), [true; 2]);

@@ -1,0 +1,5 @@
+//! Compiles the lookup, and the collector of the table property that it uses.
+
+fn main() {
+    rocksdb_build::compile();
+}
