@@ -7,4 +7,5 @@ mod dev;
 mod documents;
 mod ends;
 mod membership;
+mod memory;
 mod start;
