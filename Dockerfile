@@ -41,6 +41,8 @@ ENTRYPOINT ["/usr/local/bin/kv-operator"]
 
 FROM gcr.io/distroless/cc-debian13:nonroot AS kv-node
 COPY --from=build-node /programs/kv-node /programs/kvctl /programs/kv-sql /usr/local/bin/
+# For kvctl and the parser of kv-sql. With an arena for each thread, what one frees is of no use to the others.
+ENV MALLOC_ARENA_MAX=2
 USER 65532:65532
 EXPOSE 7400 7401 7402
 ENTRYPOINT ["/usr/local/bin/kv-node"]

@@ -9,7 +9,8 @@ use node::command::{dev, run};
 use node::config::reference;
 use node::process::{Termination, start_log};
 
-/// Requests are allocated on one thread and freed on another, which is slow with the allocator of the C library.
+/// Requests are allocated on one thread and freed on another, which is slow with the allocator of the C library. This
+/// one also replaces `malloc` and `new`, for RocksDB.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

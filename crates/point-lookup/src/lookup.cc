@@ -182,7 +182,7 @@ class Lookup {
     for (auto file = std::ranges::partition_point(files, ends_before); file != files.end(); ++file) {
       const Slice first = ExtractUserKey(file->smallest_key);
       if (first.compare(key_) > 0 && !first.starts_with(prefix_)) break;
-      // RocksDB only keeps a table open here if the number of open files is not limited.
+      // A table may not be open if the number of open files is limited.
       auto* table = static_cast<BlockBasedTable*>(file->fd.pinned_reader.Get());
       if (table == nullptr || !SearchTable(*table)) return false;
       if (!ExtractUserKey(file->largest_key).starts_with(prefix_) || Planted(Canary::kOneTablePerLevel)) break;
