@@ -54,7 +54,6 @@ using rocksdb::BlockBasedTable;
 using rocksdb::ExtractUserKey;
 using rocksdb::FdWithKeyRange;
 using rocksdb::Slice;
-using RemovedSpans = rocksdb::ReadRangeDelAggregator;
 using Iterator = rocksdb::ScopedArenaPtr<rocksdb::InternalIterator>;
 
 bool Planted([[maybe_unused]] Canary canary) {
@@ -94,7 +93,8 @@ class Lookup {
         key_(key),
         prefix_(prefixes_->Transform(key)),
         snapshot_(Planted(Canary::kSnapshotIgnored) ? rocksdb::kMaxSequenceNumber : snapshot),
-        target_(key, snapshot_) {}
+        target_(key, snapshot_),
+        removed_spans_(&state.cfd->internal_comparator(), snapshot_) {}
 
   bool Run(Found found, void* state) {
     if (!SearchMemtables() || (!HasValue() && !SearchLevels())) return false;
@@ -106,7 +106,7 @@ class Lookup {
       skips_superseded_ = false;
       if (!SearchMemtables() || !SearchLevels() || !PassRemovals()) return false;
     }
-    return best_ == nullptr || Report(found, state);
+    return best_ == nullptr || (!IsInRemovedSpan() && Report(found, state));
   }
 
  private:
@@ -146,16 +146,16 @@ class Lookup {
   }
 
   bool SearchMemtables() {
-    if (state_.mem->NumRangeDeletion() > 0 && !Planted(Canary::kSpanRemovedInMemtable) &&
-        Overlaps(state_.mem->NewRangeTombstoneIterator(options_, snapshot_, /*immutable_memtable=*/false))) {
-      return false;
+    if (state_.mem->NumRangeDeletion() > 0 && !Planted(Canary::kSpanRemovedInMemtable)) {
+      NoteRemoved(state_.mem->NewRangeTombstoneIterator(options_, snapshot_, /*immutable_memtable=*/false));
     }
     if (!Search(Iterator(state_.mem->NewIterator(options_, nullptr, &arena_, prefixes_, false)))) return false;
     if (state_.imm->NumNotFlushed() == 0) return true;
 
-    RemovedSpans spans = NoSpans();
-    if (!state_.imm->AddRangeTombstoneIterators(options_, &arena_, &spans).ok()) return false;
-    if (!Planted(Canary::kSpanRemovedInFullMemtable) && Overlaps(spans)) return false;
+    if (!Planted(Canary::kSpanRemovedInFullMemtable) &&
+        !state_.imm->AddRangeTombstoneIterators(options_, &arena_, &removed_spans_).ok()) {
+      return false;
+    }
     std::vector<rocksdb::InternalIterator*> unowned;
     state_.imm->AddIterators(options_, nullptr, prefixes_, &unowned, &arena_);
     std::vector<Iterator> full(unowned.begin(), unowned.end());
@@ -192,9 +192,8 @@ class Lookup {
 
   bool SearchTable(BlockBasedTable& table) {
     const BlockBasedTable::Rep& rep = *table.get_rep();
-    if (rep.fragmented_range_dels != nullptr && !Planted(Canary::kSpanRemovedInTable) &&
-        Overlaps(table.NewRangeTombstoneIterator(snapshot_, nullptr))) {
-      return false;
+    if (rep.fragmented_range_dels != nullptr && !Planted(Canary::kSpanRemovedInTable)) {
+      NoteRemoved(table.NewRangeTombstoneIterator(snapshot_, nullptr));
     }
     // A table from before this prefix extractor has other filters and suffixes.
     if (rep.table_prefix_extractor.get() == prefixes_ || Planted(Canary::kForeignFilterTrusted)) {
@@ -237,18 +236,13 @@ class Lookup {
     return entries.status().ok();
   }
 
-  RemovedSpans NoSpans() const { return {&state_.cfd->internal_comparator(), snapshot_}; }
-
-  // Returns whether a span may cover a key that is sought.
-  bool Overlaps(RemovedSpans& spans) const {
-    return !spans.IsEmpty() && spans.IsRangeOverlapped(key_, prefix_.ToString().append(key_.size() - prefix_.size(), '\xff'));
+  // Takes over the iterator, which may be null.
+  void NoteRemoved(rocksdb::FragmentedRangeTombstoneIterator* spans) {
+    removed_spans_.AddTombstones(std::unique_ptr<rocksdb::FragmentedRangeTombstoneIterator>(spans));
   }
 
-  // The same for the spans of one memtable or table. This takes over the iterator.
-  bool Overlaps(rocksdb::FragmentedRangeTombstoneIterator* owned) const {
-    RemovedSpans spans = NoSpans();
-    spans.AddTombstones(std::unique_ptr<rocksdb::FragmentedRangeTombstoneIterator>(owned));
-    return Overlaps(spans);
+  bool IsInRemovedSpan() {
+    return removed_spans_.ShouldDelete(best_->key(), rocksdb::RangeDelPositioningMode::kForwardTraversal);
   }
 
   static constexpr auto kCaller = rocksdb::TableReaderCaller::kUserIterator;
@@ -259,6 +253,8 @@ class Lookup {
   Slice prefix_;
   rocksdb::SequenceNumber snapshot_;
   rocksdb::LookupKey target_;
+  // Those of all memtables and tables on the way, even of skipped ones. They hide only what was written before them.
+  rocksdb::ReadRangeDelAggregator removed_spans_;
   // By default, reads verify checksums and fill the cache.
   rocksdb::ReadOptions options_;
   // Has the memory of the iterators, so it must outlive them.

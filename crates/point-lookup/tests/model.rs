@@ -279,6 +279,24 @@ fn only_keys_in_a_removed_span_need_an_iterator() {
 }
 
 #[test]
+fn a_span_that_is_filled_again_needs_no_iterator() {
+    let (folder, cache) = (TempDir::new().unwrap(), Cache::new_lru_cache(1 << 20));
+    let (db, mut batch) =
+        (DB::open(&with_lookups(options(false, &cache)), folder.path()).unwrap(), WriteBatch::default());
+    // Keeps the span in the table.
+    let _earlier = db.snapshot();
+    batch.put(key(1, 1), "old");
+    batch.delete_range(key(1, u16::MAX), key(3, 0));
+    batch.put(key(1, 1), "new");
+    db.write(batch).unwrap();
+    for _ in ["memtable", "table"] {
+        let found = [1, 2].map(|prefix| seek(&db, &db.snapshot(), key(prefix, 9)));
+        assert_eq!(found, [Some(Some((key(1, 1).into(), "new".into()))), Some(None)]);
+        db.flush().unwrap();
+    }
+}
+
+#[test]
 fn a_lookup_can_run_inside_another() {
     let (folder, cache) = (TempDir::new().unwrap(), Cache::new_lru_cache(1 << 20));
     let db = DB::open(&with_lookups(options(false, &cache)), folder.path()).unwrap();
