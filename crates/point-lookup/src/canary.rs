@@ -23,6 +23,8 @@ canaries::canaries! {
     ForeignFilterTrusted,
     /// A table without a least suffix is taken to have only old versions.
     MissingSuffixTrusted,
+    /// What follows a removal is not sought in the tables that were skipped for it.
+    SkippedTableStaysClosed,
 }
 
 canaries::planting!();

@@ -44,6 +44,7 @@ enum class Canary : uint8_t {
   kSpanRemovedInTable,
   kForeignFilterTrusted,
   kMissingSuffixTrusted,
+  kSkippedTableStaysClosed,
 };
 
 extern "C" bool point_lookup_planted(Canary canary);
@@ -84,6 +85,13 @@ class Pinned {
   rocksdb::SuperVersion* state_;
 };
 
+// A memtable or table that may have the key.
+struct Source {
+  // Null while the source is skipped.
+  Iterator entries;
+  BlockBasedTable* skipped = nullptr;
+};
+
 // The methods that search return false if the lookup has to be left to an iterator.
 class Lookup {
  public:
@@ -101,10 +109,8 @@ class Lookup {
     if (best_ != nullptr && !HasValue()) {
       if (Planted(Canary::kRemovalHidesAll)) return true;
       // What follows a removal may be in a table that was skipped.
-      sources_.clear();
-      best_ = nullptr;
-      skips_superseded_ = false;
-      if (!SearchMemtables() || !SearchLevels() || !PassRemovals()) return false;
+      if (!Planted(Canary::kSkippedTableStaysClosed)) OpenSkipped();
+      if (!PassRemovals()) return false;
     }
     return best_ == nullptr || (!IsInRemovedSpan() && Report(found, state));
   }
@@ -128,6 +134,14 @@ class Lookup {
     return true;
   }
 
+  void OpenSkipped() {
+    for (auto& [entries, skipped] : sources_) {
+      if (skipped == nullptr || !MayHavePrefix(*skipped)) continue;
+      entries = Open(*skipped);
+      entries->Seek(target_.internal_key());
+    }
+  }
+
   bool PassRemovals() {
     std::string removed;
     while (best_ != nullptr && !HasValue()) {
@@ -135,7 +149,8 @@ class Lookup {
       if (type != rocksdb::kTypeDeletion && type != rocksdb::kTypeSingleDeletion) return false;
       removed = best_->user_key().ToStringView();
       const auto* remover = std::exchange(best_, nullptr);
-      for (const Iterator& entries : sources_) {
+      for (const auto& [entries, skipped] : sources_) {
+        if (entries == nullptr) continue;
         if (entries.get() == remover || !Planted(Canary::kRemovedEntryStays)) {
           while (entries->Valid() && entries->user_key() == removed) entries->Next();
         }
@@ -197,14 +212,22 @@ class Lookup {
     }
     // A table from before this prefix extractor has other filters and suffixes.
     if (rep.table_prefix_extractor.get() == prefixes_ || Planted(Canary::kForeignFilterTrusted)) {
-      if (IsSuperseded(*rep.table_properties) || !MayHavePrefix(table)) return true;
+      if (IsSuperseded(*rep.table_properties)) {
+        sources_.emplace_back(nullptr, &table);
+        return true;
+      }
+      if (!MayHavePrefix(table)) return true;
     }
-    return Search(Iterator(table.NewIterator(options_, prefixes_, &arena_, /*skip_filters=*/true, kCaller)));
+    return Search(Open(table));
+  }
+
+  Iterator Open(BlockBasedTable& table) {
+    return Iterator(table.NewIterator(options_, prefixes_, &arena_, /*skip_filters=*/true, kCaller));
   }
 
   // Returns whether a table is known to have no entry before the best one.
   bool IsSuperseded(const rocksdb::TableProperties& table) const {
-    if (best_ == nullptr || !skips_superseded_) return false;
+    if (best_ == nullptr) return false;
     if (Planted(Canary::kStopsAtFirstTable)) return true;
     static const std::string name = kLeastSuffix;
     const auto least = table.user_collected_properties.find(name);
@@ -222,7 +245,7 @@ class Lookup {
   bool Search(Iterator entries) {
     entries->Seek(target_.internal_key());
     sources_.emplace_back(std::move(entries));
-    return Consider(*sources_.back());
+    return Consider(*sources_.back().entries);
   }
 
   // Moves on to an entry that the snapshot shows, and notes if that is the best one so far.
@@ -259,11 +282,10 @@ class Lookup {
   rocksdb::ReadOptions options_;
   // Has the memory of the iterators, so it must outlive them.
   rocksdb::Arena arena_;
-  // The memtables and tables that were searched, from the youngest to the oldest.
-  rocksdb::autovector<Iterator> sources_;
+  // From the youngest to the oldest.
+  rocksdb::autovector<Source> sources_;
   // The first of them that is at the least key.
   rocksdb::InternalIterator* best_ = nullptr;
-  bool skips_superseded_ = true;
 };
 
 }  // namespace
