@@ -11,9 +11,6 @@ use std::path::PathBuf;
 const INCLUDE: &str = "ROCKSDB_INCLUDE_DIR";
 /// The headers that the extensions share. A build script runs in the folder of its own crate.
 const SHARED: &str = "../rocksdb-build/include";
-/// The private headers need these. Without the last two, they would refer to counters that only some builds of RocksDB have.
-const DEFINES: [&str; 5] =
-    ["NDEBUG", "ROCKSDB_PLATFORM_POSIX", "HAVE_ALIGNED_NEW", "NPERF_CONTEXT", "NIOSTATS_CONTEXT"];
 
 /// Compiles and links the C++ in the folder `src` for the calling build script. `CANARY` is defined if its crate has that
 /// feature on.
@@ -29,16 +26,12 @@ pub fn compile() {
     let files = read_dir("src").expect("the crate has sources").map(|file| file.expect("a source").path());
     let mut sources: Vec<_> = files.filter(|path| path.extension().is_some_and(|of| of == "cc")).collect();
     sources.sort();
-    let system = match var("CARGO_CFG_TARGET_OS").as_deref() {
-        Ok("linux") => Some("OS_LINUX"),
-        Ok("macos") => Some("OS_MACOSX"),
-        _ => None,
-    };
-    let canary = var_os("CARGO_FEATURE_CANARY").map(|_| "CANARY");
+    let canary = var_os("CARGO_FEATURE_CANARY").map(|_| "-DCANARY");
     cc::Build::new()
         .cpp(true)
         .std("c++23")
-        .flags(DEFINES.into_iter().chain(system).chain(canary).map(|name| format!("-D{name}")))
+        .flag(format!("-include{SHARED}/build_flags.h"))
+        .flags(canary)
         // Hides the warnings about these headers.
         .flags([format!("-isystem{}", headers.display()), format!("-isystem{}/..", headers.display())])
         .include(SHARED)
