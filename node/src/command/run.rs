@@ -9,7 +9,7 @@ use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::config::Config;
-use crate::process::{Termination, limit_huge_pages};
+use crate::process::Termination;
 use crate::server::Node;
 
 /// The exit code after a second signal, as a shell reports it.
@@ -23,7 +23,6 @@ const ECHO: Duration = Duration::from_millis(200);
 /// # Errors
 /// Returns why the process must exit, which is also written to the termination log.
 pub fn run(config: Config) -> Result<(), Termination> {
-    limit_huge_pages(&config);
     let log = config.termination_log.clone();
     let ended = until_stopped(async || Ok(vec![Node::start(config).await?]), async |_| Ok(()));
     if let Err(termination) = &ended {

@@ -26,7 +26,7 @@ use crate::health::{Readiness, observe};
 use crate::log_store::LogSettings;
 use crate::metrics::{Scrape, Sources};
 use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
-use crate::process::{DamageMark, Restart, RuntimeThread, Termination, lock};
+use crate::process::{DamageMark, Restart, RuntimeThread, Termination, limit_huge_pages, lock};
 use crate::rocks::EngineSettings;
 use crate::store_loop::{self, Handle, InboxLimits, Offline, Parts, Running};
 use crate::transport::{AddressBook, Mine, PeerAddresses, Senders, TransportCounters, introduce};
@@ -108,6 +108,7 @@ impl Node {
             Guard::new(&config).map_err(|error| Termination::new(ExitCode::Configuration, error, None))?;
         let lock = lock(&config.data_dir, config.lock_timeout).await?;
         let budget = budget(&config, disk_bytes(&config.data_dir)?);
+        limit_huge_pages(&budget);
         let most = ConnectionLimits::of(&budget, raise_open_files());
         let client = Listener::open("client_listen", config.client_listen, most.clients)?
             .guarded(&guard, Port::Client);
