@@ -47,7 +47,7 @@ pub fn install(options: &mut Options, prefixes: SliceTransform) {
 /// If the first such entry in the memtables is a value, no table is read. So the versions of a key must be written in order.
 ///
 /// # Errors
-/// Returns `found` if only an iterator can tell: the entry was removed with a span and has not been compacted yet, a table
+/// Returns `found` if only an iterator can tell: a removed span that awaits compaction may cover the entry, a table
 /// is not open, a read has failed, or the database uses a feature that this does not know.
 pub fn seek<T, F: FnOnce(&[u8], &[u8]) -> T>(
     db: &DB,

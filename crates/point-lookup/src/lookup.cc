@@ -87,8 +87,9 @@ class Pinned {
 
 // A memtable or table that may have the key.
 struct Source {
-  // Null while the source is skipped.
+  // Null unless the source has been searched.
   Iterator entries;
+  // A table that is only searched if the best entry is a removal.
   BlockBasedTable* skipped = nullptr;
 };
 
@@ -112,7 +113,7 @@ class Lookup {
       if (!Planted(Canary::kSkippedTableStaysClosed)) OpenSkipped();
       if (!PassRemovals()) return false;
     }
-    return best_ == nullptr || (!IsInRemovedSpan() && Report(found, state));
+    return best_ == nullptr || (!MayBeInRemovedSpan() && Report(found, state));
   }
 
  private:
@@ -136,8 +137,9 @@ class Lookup {
 
   void OpenSkipped() {
     for (auto& [entries, skipped] : sources_) {
-      if (skipped == nullptr || !MayHavePrefix(*skipped)) continue;
-      entries = Open(*skipped);
+      BlockBasedTable* table = std::exchange(skipped, nullptr);
+      if (table == nullptr || !MayHavePrefix(*table)) continue;
+      entries = Open(*table);
       entries->Seek(target_.internal_key());
     }
   }
@@ -264,7 +266,8 @@ class Lookup {
     removed_spans_.AddTombstones(std::unique_ptr<rocksdb::FragmentedRangeTombstoneIterator>(spans));
   }
 
-  bool IsInRemovedSpan() {
+  // Can be true of a live entry: spans are not cut to their tables, and those of full memtables ignore the snapshot.
+  bool MayBeInRemovedSpan() {
     return removed_spans_.ShouldDelete(best_->key(), rocksdb::RangeDelPositioningMode::kForwardTraversal);
   }
 
@@ -276,7 +279,7 @@ class Lookup {
   Slice prefix_;
   rocksdb::SequenceNumber snapshot_;
   rocksdb::LookupKey target_;
-  // Those of all memtables and tables on the way, even of skipped ones. They hide only what was written before them.
+  // Collected from every memtable and table on the way, including skipped tables.
   rocksdb::ReadRangeDelAggregator removed_spans_;
   // By default, reads verify checksums and fill the cache.
   rocksdb::ReadOptions options_;

@@ -69,6 +69,15 @@ fn seek(db: &DB, snapshot: &Snapshot<'_>, key: Key) -> Option<Option<(Vec<u8>, V
     point_lookup::seek(db, snapshot, &key, |key, value| (key.to_vec(), value.to_vec())).ok()
 }
 
+fn ingest(db: &DB, options: &Options, file: &Path, entries: &Model) {
+    let mut table = SstFileWriter::create(options);
+    table.open(file).unwrap();
+    entries.iter().for_each(|(key, value)| table.put(key, value).unwrap());
+    table.finish().unwrap();
+    db.flush().unwrap();
+    db.ingest_external_file(vec![file]).unwrap();
+}
+
 /// Makes the same random changes to a database and to its model.
 struct Writer {
     random: StdRng,
@@ -115,12 +124,7 @@ impl Writer {
 
     fn ingest(&mut self, db: &DB, options: &Options, file: &Path) {
         let entries: Model = (0..5).map(|_| (self.any_key(), self.value())).collect();
-        let mut table = SstFileWriter::create(options);
-        table.open(file).unwrap();
-        entries.iter().for_each(|(key, value)| table.put(key, value).unwrap());
-        table.finish().unwrap();
-        db.flush().unwrap();
-        db.ingest_external_file(vec![file]).unwrap();
+        ingest(db, options, file, &entries);
         self.model.extend(entries);
     }
 
@@ -281,19 +285,23 @@ fn only_keys_in_a_removed_span_need_an_iterator() {
 #[test]
 fn a_span_that_is_filled_again_needs_no_iterator() {
     let (folder, cache) = (TempDir::new().unwrap(), Cache::new_lru_cache(1 << 20));
-    let (db, mut batch) =
-        (DB::open(&with_lookups(options(false, &cache)), folder.path()).unwrap(), WriteBatch::default());
-    // Keeps the span in the table.
-    let _earlier = db.snapshot();
-    batch.put(key(1, 1), "old");
-    batch.delete_range(key(1, u16::MAX), key(3, 0));
-    batch.put(key(1, 1), "new");
+    let options = with_lookups(options(false, &cache));
+    let db = DB::open(&options, folder.path().join("db")).unwrap();
+    db.put(key(1, 1), "old").unwrap();
+    // This keeps what is removed.
+    let (_before, mut batch) = (db.snapshot(), WriteBatch::default());
+    batch.delete_range([1], [3]);
+    batch.put(key(1, 1), "put");
     db.write(batch).unwrap();
-    for _ in ["memtable", "table"] {
+    let expect = |value: &str| {
         let found = [1, 2].map(|prefix| seek(&db, &db.snapshot(), key(prefix, 9)));
-        assert_eq!(found, [Some(Some((key(1, 1).into(), "new".into()))), Some(None)]);
-        db.flush().unwrap();
-    }
+        assert_eq!(found, [Some(Some((key(1, 1).into(), value.into()))), Some(None)]);
+    };
+    expect("put");
+    db.flush().unwrap();
+    expect("put");
+    ingest(&db, &options, &folder.path().join("ingested"), &[(key(1, 1), "ingested".into())].into());
+    expect("ingested");
 }
 
 #[test]
