@@ -8,7 +8,7 @@ use tracing_subscriber::EnvFilter;
 use super::error::ConfigError;
 use super::layers::{Effective, Origin};
 use super::settings::Config;
-use super::value::{Size, TlsMode};
+use super::value::{Failover, Size, TlsMode};
 use super::{Budget, MIN_MEMORY, PEER_MESSAGE_BYTES};
 use crate::store_loop::MAX_THREADS;
 
@@ -72,6 +72,13 @@ impl Effective {
         let write_wait = fit("write_wait", write_wait, WRITE_WAIT_TRIPS * trip);
         let deadline = fit("deadline", deadline, deadline.saturating_add(DEADLINE_TRIPS * trip));
         self.config = Config { heartbeat, election_timeout, write_wait, deadline, ..self.config.clone() };
+    }
+
+    /// Keeps an election timeout that is set a minimum, as it was in the released programs.
+    pub(super) fn fit_failover(&mut self) {
+        if self.origin("failover") == Origin::Default && self.origin("election_timeout") != Origin::Default {
+            self.config.failover = Failover::Timeout;
+        }
     }
 
     /// Checks all settings.

@@ -74,6 +74,7 @@ impl Effective {
         effective.tidy();
         effective.fit_batch_operations();
         effective.fit_to_round_trip();
+        effective.fit_failover();
         effective.check()?;
         Ok(effective)
     }
@@ -347,6 +348,14 @@ mod tests {
         let again = load(effective.to_string(), &[], &[]).unwrap();
         assert_eq!(again.config, effective.config);
         assert_eq!(again.config.log_bytes, Size(48 << 20));
+    }
+
+    #[test]
+    fn setting_the_election_timeout_turns_early_failover_off() {
+        let files =
+            ["", "round_trip: 150ms", "election_timeout: 1s", "election_timeout: 1s\nfailover: Early"];
+        let failovers = files.map(|file| load(file, &[], &[]).unwrap().config.show("failover").unwrap());
+        assert_eq!(failovers, ["early", "early", "timeout", "early"]);
     }
 
     #[test]

@@ -17,7 +17,7 @@ pub use layers::{Effective, Origin, file};
 pub use machine::{MemoryLimit, cpu_limit, memory_limit};
 pub use reference::reference;
 pub use settings::{Config, SETTINGS, Setting};
-pub use value::{LogFormat, Size, TlsMode, TornRestore, Value};
+pub use value::{Failover, LogFormat, Size, TlsMode, TornRestore, Value};
 
 /// The maximum size of a message between nodes, in bytes: an entry of the maximum size, and its overhead.
 pub const PEER_MESSAGE_BYTES: usize = 16 << 20;

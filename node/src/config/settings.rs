@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft::ReadMode;
 
-use super::value::{LogFormat, Size, TlsMode, TornRestore, Value};
+use super::value::{Failover, LogFormat, Size, TlsMode, TornRestore, Value};
 
 /// A setting, as the reference and the command line describe it.
 #[derive(Clone, Copy, Debug)]
@@ -131,9 +131,11 @@ settings! {
     round_trip: Option<Duration> = None;
     /// Interval between heartbeats of the leader.
     heartbeat: Duration = Duration::from_millis(100);
-    /// Time without a leader after which a node starts an election, chosen at random up to twice as long. A leader
-    /// that refuses connections, or answers nothing for six tenths of this time, is replaced sooner.
+    /// Time without a leader after which a node starts an election, chosen at random up to twice as long.
     election_timeout: Duration = Duration::from_secs(1);
+    /// With `early`, a leader that refuses connections, or answers nothing for six tenths of `election_timeout`, is
+    /// replaced sooner. If you set `election_timeout`, the default is `timeout`.
+    failover: Failover = Failover::Early;
     /// How long followers promise the leader not to vote for another node, which allows leases. A leader that dies
     /// is not replaced before that. At most `election_timeout`. Default: three heartbeats, or more with a larger drift
     /// margin.

@@ -42,6 +42,15 @@ pub enum TlsMode {
     Required,
 }
 
+/// When a leader that is down is replaced.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Failover {
+    /// As soon as that is noticed, and the promises allow.
+    Early,
+    /// After the election timeout.
+    Timeout,
+}
+
 /// What a node does if the disks of its cluster were restored from different moments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TornRestore {
@@ -192,6 +201,7 @@ macro_rules! either {
 
 either! {
     ReadMode: Lease "lease", ReadIndex "read_index";
+    Failover: Early "early", Timeout "timeout";
     LogFormat: Text "text", Json "json";
     TlsMode: Permissive "permissive", Required "required";
     TornRestore: Refuse "refuse", Serve "serve";

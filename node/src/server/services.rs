@@ -346,7 +346,7 @@ fn serve_peers(
     let passing_on = executor(config, runtime, &parts, Some(forwarder(config, &parts)));
     let forward = ForwardService::new(executor(config, runtime, &parts, None), passing_on);
     let Parts { handle, book, transport, .. } = parts;
-    let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport), config.election_timeout);
+    let raft = RaftService::new(handle.clone(), book, Arc::clone(&transport), config);
     let snapshot = SnapshotService::new(handle, transport);
     let others = administration
         .add_service(RaftServer::new(raft).max_decoding_message_size(most))

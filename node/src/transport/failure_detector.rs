@@ -15,6 +15,7 @@ use raft::NodeId;
 use tokio::time::sleep;
 
 use super::{AddressBook, Encrypt, channel};
+use crate::config::{Config, Failover};
 use crate::store_loop::Handle;
 
 /// Time is counted in ticks, of which an election timeout has this many. So a pause of this process is just one tick.
@@ -28,6 +29,7 @@ pub(super) struct FailureDetector {
     handle: Handle,
     book: AddressBook,
     tick: Duration,
+    failover: Failover,
 }
 
 /// What has arrived on a stream.
@@ -67,8 +69,8 @@ enum Probe {
 }
 
 impl FailureDetector {
-    pub(super) fn new(handle: Handle, book: AddressBook, election_timeout: Duration) -> Self {
-        Self { handle, book, tick: election_timeout / TICKS }
+    pub(super) fn new(handle: Handle, book: AddressBook, config: &Config) -> Self {
+        Self { handle, book, tick: config.election_timeout / TICKS, failover: config.failover }
     }
 
     /// Begins to watch a stream from `node`.
@@ -152,7 +154,9 @@ impl FailureDetector {
         // Messages may also arrive on a newer stream, or through another member.
         let unless_heard_within = if found == Probe::Refused { Duration::ZERO } else { self.tick * PATIENCE };
         self.book.report_down(node);
-        self.handle.suspect(node, unless_heard_within).await;
+        if self.failover == Failover::Early {
+            self.handle.suspect(node, unless_heard_within).await;
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::failure_detector::FailureDetector;
 use super::senders::TransportCounters;
 use super::{AddressBook, hello, whereabouts};
+use crate::config::Config;
 use crate::errors::not_admitted;
 use crate::guard::Call;
 use crate::store_loop::Handle;
@@ -34,13 +35,8 @@ pub struct RaftService {
 impl RaftService {
     /// Passes messages to the store of `handle`, and addresses to `book`.
     #[must_use]
-    pub fn new(
-        handle: Handle,
-        book: AddressBook,
-        counters: Arc<TransportCounters>,
-        election_timeout: Duration,
-    ) -> Self {
-        let detector = FailureDetector::new(handle.clone(), book.clone(), election_timeout);
+    pub fn new(handle: Handle, book: AddressBook, counters: Arc<TransportCounters>, config: &Config) -> Self {
+        let detector = FailureDetector::new(handle.clone(), book.clone(), config);
         Self { handle, book, counters, detector }
     }
 

@@ -40,12 +40,7 @@ impl Member {
         let node = Node::start(data, senders);
         let handle = &node.handle;
         start_fetching(handle.clone());
-        let raft = RaftService::new(
-            handle.clone(),
-            book.clone(),
-            Arc::clone(&counters),
-            Config::default().election_timeout,
-        );
+        let raft = RaftService::new(handle.clone(), book.clone(), Arc::clone(&counters), &Config::default());
         let snapshot = SnapshotService::new(handle.clone(), Arc::clone(&counters));
         let routes = Routes::new(RaftServer::new(raft).max_decoding_message_size(2 * PEER_MESSAGE_BYTES))
             .add_service(SnapshotServer::new(snapshot));

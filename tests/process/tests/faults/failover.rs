@@ -10,10 +10,12 @@ use testing::{Cluster, Options};
 use crate::faults::{alone, is_root, lead};
 
 const TIMEOUT: Duration = Duration::from_secs(4);
+/// The default, were the election timeout not set.
+const EARLY: &str = "--failover=early";
 
 /// Returns a cluster whose leader has just done a write, and a client whose attempts last an election timeout.
-async fn start(splits: &[&str]) -> (Cluster, Client, u64) {
-    let flags = vec![format!("--election-timeout={}s", TIMEOUT.as_secs())];
+async fn start(splits: &[&str], flag: &str) -> (Cluster, Client, u64) {
+    let flags = vec![format!("--election-timeout={}s", TIMEOUT.as_secs()), flag.to_owned()];
     let cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
     for key in splits {
         cluster.split(key).await;
@@ -38,7 +40,7 @@ async fn time_of_a_write(client: &Client) -> Duration {
 async fn a_killed_leader_is_replaced_long_before_the_election_timeout() {
     let _alone = alone().await;
     for splits in [&[][..], &["m"]] {
-        let (mut cluster, client, leader) = start(splits).await;
+        let (mut cluster, client, leader) = start(splits, EARLY).await;
         cluster.node_mut(leader).kill();
         let took = time_of_a_write(&client).await;
         assert!(took < TIMEOUT / 2, "{splits:?}: {took:?}");
@@ -49,10 +51,23 @@ async fn a_killed_leader_is_replaced_long_before_the_election_timeout() {
 async fn a_silent_leader_is_replaced_before_the_election_timeout() {
     let _alone = alone().await;
     for splits in [&[][..], &["m"]] {
-        let (cluster, client, leader) = start(splits).await;
+        let (cluster, client, leader) = start(splits, EARLY).await;
         cluster.node(leader).signal(Signal::STOP);
         let took = time_of_a_write(&client).await;
         assert!(took < TIMEOUT * 9 / 10, "{splits:?}: {took:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_election_timeout_that_is_set_is_a_minimum() {
+    let _alone = alone().await;
+    for (splits, signal) in [(&[][..], Signal::STOP), (&["m"], Signal::KILL)] {
+        // The released programs had this promise by default, and printed it with their configuration.
+        let (cluster, client, leader) = start(splits, "--promise=1s").await;
+        cluster.node(leader).signal(signal);
+        // The timeout runs from the last heartbeat.
+        let took = time_of_a_write(&client).await;
+        assert!(took > TIMEOUT * 8 / 10, "{signal:?}: {took:?}");
     }
 }
 
@@ -62,7 +77,7 @@ async fn a_leader_whose_disk_stalls_for_a_moment_stays() {
     if !is_root("a short stall") {
         return;
     }
-    let (cluster, client, leader) = start(&[]).await;
+    let (cluster, client, leader) = start(&[], EARLY).await;
     let term = cluster.leader().await.term;
     let stalled = BadSyncs::that_wait(cluster.node(leader), TIMEOUT * 8 / 10).await;
     assert!(time_of_a_write(&client).await >= TIMEOUT * 7 / 10);
