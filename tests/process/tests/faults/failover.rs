@@ -10,7 +10,7 @@ use testing::{Cluster, Options};
 use crate::faults::{alone, is_root, lead};
 
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// The default, were the election timeout not set.
+/// This is the default only if the election timeout is not set.
 const EARLY: &str = "--failover=early";
 
 /// Returns a cluster whose leader has just done a write, and a client whose attempts last an election timeout.
