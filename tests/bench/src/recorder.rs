@@ -8,14 +8,12 @@ use hdrhistogram::Histogram;
 use crate::link::Failure;
 use crate::workload::{Answer, Operation};
 
-/// Returns an empty histogram for latencies in microseconds, with three significant digits.
+/// Returns an empty histogram for latencies in microseconds, with three significant digits. Latencies above about
+/// two minutes are capped.
 #[must_use]
 pub fn latencies() -> Histogram<u64> {
-    // With automatic resizing, the histogram also accepts values above the upper bound of two minutes.
-    let mut empty = Histogram::new_with_bounds(1, 120_000_000, 3)
-        .unwrap_or_else(|_| unreachable!("constant bounds are valid"));
-    empty.auto(true);
-    empty
+    Histogram::new_with_bounds(1, 120_000_000, 3)
+        .unwrap_or_else(|_| unreachable!("constant bounds are valid"))
 }
 
 /// Records the operations that end between [`Recorder::open`] and [`Recorder::close`].
