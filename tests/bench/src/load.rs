@@ -151,25 +151,13 @@ pub async fn run_during<T>(
     load: &Load,
     pids: &[u32],
 ) -> (Outcome, T) {
-    let pace = load.rate.map(|rate| Pace {
-        start: Instant::now(),
-        rate,
-        begun: AtomicU64::new(0),
-        due: Semaphore::new(0),
-    });
-    let shared = Arc::new(Shared {
-        load: load.clone(),
-        links: links.into(),
-        keys,
-        recorder: Mutex::default(),
-        stop: AtomicBool::new(false),
-        pace,
-    });
+    // This takes a while, and would make the first operations late if the schedule had started.
+    let values = Values::new(load.value_bytes, load.seed);
+    let shared = Arc::new(Shared::new(load, links.into(), keys));
     let driver = shared.pace.is_some().then(|| {
         let shared = Arc::clone(&shared);
         std::thread::spawn(move || shared.pace.iter().for_each(Pace::drive))
     });
-    let values = Values::new(load.value_bytes, load.seed);
     let mut clients = JoinSet::new();
     for number in 0..load.clients {
         let source = Source::new(load.workload, values.clone(), load.seed.wrapping_add(number as u64));
@@ -201,13 +189,30 @@ pub async fn run_during<T>(
 }
 
 impl Shared {
+    /// The schedule of an open loop starts with this call.
+    fn new(load: &Load, links: Links, keys: Arc<Keys>) -> Self {
+        let pace = load.rate.map(|rate| Pace {
+            start: Instant::now(),
+            rate,
+            begun: AtomicU64::new(0),
+            due: Semaphore::new(0),
+        });
+        Shared {
+            load: load.clone(),
+            links,
+            keys,
+            recorder: Mutex::default(),
+            stop: AtomicBool::new(false),
+            pace,
+        }
+    }
+
     fn recorder(&self) -> MutexGuard<'_, Recorder> {
         self.recorder.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 async fn client(shared: Arc<Shared>, mut source: Source, number: usize) {
-    let load = &shared.load;
     while !shared.stop.load(Ordering::Relaxed) {
         let intended = match &shared.pace {
             None => Instant::now(),
@@ -216,63 +221,93 @@ async fn client(shared: Arc<Shared>, mut source: Source, number: usize) {
                 None => return,
             },
         };
-        let (key, operation) = source.next(&shared.keys);
-        let expected = Expected::of(&operation);
-        if intended.elapsed() > load.begin_within {
-            shared.recorder().record(expected, Err(NOT_SENT), intended, Instant::now());
-            continue;
-        }
-        let links = shared.links.of(key);
-        let link = if load.scatter { source.below(links.len()) } else { number % links.len() };
-        let mut link = links[link].clone();
-        let deadline = intended + load.deadline;
-        let answer = match tokio::time::timeout_at(deadline.into(), link.call(operation)).await {
-            Ok(answer) => answer,
-            Err(_) => Err("no answer in time"),
-        };
-        if let Ok(Answer::Written(version) | Answer::Other(version)) = answer {
-            shared.keys.saw(key, version);
-        }
-        if let Ok(Answer::Written(version)) = answer {
-            shared.keys.journal.note(Write { version, key, due: intended });
-        }
-        shared.recorder().record(expected, answer, intended, Instant::now());
-        if answer.is_err() && shared.pace.is_none() {
-            tokio::time::sleep(PAUSE).await;
-        }
+        perform(&shared, &mut source, number, intended).await;
     }
 }
 
+/// Performs and records the next operation of client `number`, which was scheduled to start at `intended`.
+async fn perform(shared: &Shared, source: &mut Source, number: usize, intended: Instant) {
+    let load = &shared.load;
+    let (key, operation) = source.next(&shared.keys);
+    let expected = Expected::of(&operation);
+    if intended.elapsed() > load.begin_within {
+        shared.recorder().record(expected, Err(NOT_SENT), intended, Instant::now());
+        return;
+    }
+    let links = shared.links.of(key);
+    let link = if load.scatter { source.below(links.len()) } else { number % links.len() };
+    let mut link = links[link].clone();
+    let deadline = intended + load.deadline;
+    let answer = match tokio::time::timeout_at(deadline.into(), link.call(operation)).await {
+        Ok(answer) => answer,
+        Err(_) => Err("no answer in time"),
+    };
+    if let Ok(Answer::Written(version) | Answer::Other(version)) = answer {
+        shared.keys.saw(key, version);
+    }
+    if let Ok(Answer::Written(version)) = answer {
+        shared.keys.journal.note(Write { version, key, due: intended });
+    }
+    shared.recorder().record(expected, answer, intended, Instant::now());
+    if answer.is_err() && shared.pace.is_none() {
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// These wait for events rather than for a fixed time, so that a busy machine only makes them slower.
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::link::{Protocol, connect};
     use crate::stand_in::StandIn;
 
+    const HOUR: Duration = Duration::from_secs(3600);
+    /// Longer than a test waits, and short enough for the histogram.
+    const LATE: Duration = Duration::from_secs(90);
+
     fn load(workload: Workload, clients: usize, rate: Option<f64>) -> Load {
-        let warm_up = Duration::from_millis(100);
-        Load { rate, warm_up, ..Load::closed(workload, clients, 32, Duration::from_secs(1), 1) }
+        Load { rate, ..Load::closed(workload, clients, 32, HOUR, 1) }
     }
 
-    async fn put(server: StandIn, protocol: Protocol, load: &Load) -> Outcome {
-        let links = connect(protocol, &[server.serve().await], None, 2).unwrap();
-        run(links, Arc::new(Keys::new(20)), load, &[]).await
+    async fn links(server: &StandIn, protocol: Protocol) -> Links {
+        connect(protocol, &[server.clone().serve().await], None, 2).unwrap().into()
+    }
+
+    fn keys() -> Arc<Keys> {
+        Arc::new(Keys::new(20))
+    }
+
+    /// Runs `load` until the server has served `count` operations.
+    async fn run_for(count: usize, server: StandIn, protocol: Protocol, load: &Load) -> Outcome {
+        let work = server.until(|served| served >= count);
+        run_during(work, links(&server, protocol).await, keys(), load, &[]).await.0
+    }
+
+    /// Performs one operation that was due [`LATE`] ago.
+    async fn perform_late(server: StandIn, begin_within: Duration, deadline: Duration) -> Recorder {
+        let load = Load { begin_within, deadline, ..load(Workload::Put, 1, Some(1.0)) };
+        let shared = Shared::new(&load, links(&server, Protocol::Unary).await, keys());
+        let mut source = Source::new(load.workload, Values::new(load.value_bytes, 1), 1);
+        shared.recorder().open(Instant::now());
+        let operation = perform(&shared, &mut source, 0, Instant::now().checked_sub(LATE).unwrap());
+        tokio::time::timeout(Duration::from_secs(60), operation).await.expect("the operation does not end");
+        shared.recorder.into_inner().unwrap()
     }
 
     /// In a closed loop, a stall only delays the few operations in flight. An open loop has to count the delay of every
     /// operation that was due during the stall.
     #[tokio::test]
     async fn an_open_loop_shows_a_stall_that_a_closed_loop_hides() {
-        let stalled = || StandIn::stalled(Duration::from_millis(400), Duration::from_millis(400));
-        let slow = |outcome: &Outcome| {
-            let latencies = &outcome.recorder.latencies;
+        let slow = async |rate| {
+            let stalled = StandIn::stalled(100, Duration::from_millis(400));
+            let outcome = run_for(400, stalled, Protocol::Unary, &load(Workload::Put, 2, rate)).await;
+            let latencies = outcome.recorder.latencies;
             (latencies.len() - latencies.count_between(0, 200_000), latencies.max())
         };
-        let (closed, _) = slow(&put(stalled(), Protocol::Unary, &load(Workload::Put, 2, None)).await);
-        let (open, longest) =
-            slow(&put(stalled(), Protocol::Unary, &load(Workload::Put, 2, Some(500.0))).await);
+        let (closed, _) = slow(None).await;
+        let (open, longest) = slow(Some(500.0)).await;
         // Two clients are stalled once. Allows for a second stall of the machine itself.
-        assert!(closed <= 4, "{closed} slow operations in a closed loop");
+        assert!((2..=4).contains(&closed), "{closed} slow operations in a closed loop");
         // Operations of the first 200 ms of the stall take more than 200 ms: 100, at 500 per second.
         assert!(open >= 80, "{open} slow operations in an open loop");
         assert!(longest >= 350_000, "{longest}");
@@ -280,52 +315,88 @@ mod tests {
 
     #[tokio::test]
     async fn an_open_loop_keeps_its_rate() {
-        let outcome = put(StandIn::default(), Protocol::Batch, &load(Workload::Put, 50, Some(1000.0))).await;
+        let (server, load) = (StandIn::default(), load(Workload::Put, 50, Some(1000.0)));
+        // If the machine stalls, the run goes on until the loop has caught up.
+        let work = async {
+            let start = Instant::now();
+            server
+                .until(|served| served >= 1000 && served as f64 > 980.0 * start.elapsed().as_secs_f64())
+                .await;
+        };
+        let (outcome, ()) = run_during(work, links(&server, Protocol::Batch).await, keys(), &load, &[]).await;
         assert!((900.0..1100.0).contains(&outcome.rate()), "{}", outcome.rate());
         assert_eq!(outcome.recorder.failures.len(), 0);
     }
 
     #[tokio::test]
-    async fn the_measured_part_can_last_as_long_as_something_else() {
-        let load = load(Workload::Put, 2, Some(500.0));
-        let links = connect(Protocol::Unary, &[StandIn::default().serve().await], None, 2).unwrap();
-        let work = async {
-            tokio::time::sleep(Duration::from_millis(300)).await;
-            "done"
+    async fn the_schedule_starts_once_the_values_are_ready() {
+        let (server, keys) = (StandIn::default(), keys());
+        let links = links(&server, Protocol::Unary).await;
+        let load = load(Workload::Put, 1, Some(1000.0));
+        let time_values = |_| {
+            let start = Instant::now();
+            drop(Values::new(load.value_bytes, load.seed));
+            start.elapsed()
         };
-        let (outcome, result) = run_during(work, links, Arc::new(Keys::new(20)), &load, &[]).await;
-        assert_eq!(result, "done");
-        assert!((300..900).contains(&outcome.elapsed.as_millis()), "{:?}", outcome.elapsed);
+        let preparation = (0..3).map(time_values).min().unwrap();
+        keys.journal.open();
+        let start = Instant::now();
+        run_during(server.until(|served| served > 0), links, Arc::clone(&keys), &load, &[]).await;
+        let first = keys.journal.close()[0].due - start;
+        assert!(first > preparation / 50, "first due after {first:?}, but values take {preparation:?}");
+    }
+
+    #[tokio::test]
+    async fn the_measured_part_can_last_as_long_as_something_else() {
+        let (server, load) = (StandIn::default(), load(Workload::Put, 2, Some(500.0)));
+        let work = async {
+            let start = Instant::now();
+            server.until(|served| served >= 150).await;
+            start.elapsed()
+        };
+        let (outcome, took) =
+            run_during(work, links(&server, Protocol::Unary).await, keys(), &load, &[]).await;
+        assert!((took..took * 3).contains(&outcome.elapsed), "{:?} for {took:?}", outcome.elapsed);
         assert!(outcome.recorder.latencies.len() > 100);
     }
 
     #[tokio::test]
+    async fn latencies_count_from_the_scheduled_start() {
+        let recorder = perform_late(StandIn::default(), HOUR, HOUR).await;
+        assert_eq!(recorder.latencies.len(), 1);
+        assert!(Duration::from_micros(recorder.latencies.max()) >= LATE);
+    }
+
+    #[tokio::test]
     async fn operations_that_start_too_late_count_as_failed() {
-        let stalled = StandIn::stalled(Duration::ZERO, Duration::from_secs(60));
-        let (begin_within, deadline) = (Duration::from_millis(20), Duration::from_millis(100));
-        let load = Load { begin_within, deadline, ..load(Workload::Put, 1, Some(200.0)) };
-        let outcome = put(stalled, Protocol::Unary, &load).await;
-        let failures = &outcome.recorder.failures;
-        assert!(failures["no answer in time"] >= 5 && failures[NOT_SENT] >= 100, "{failures:?}");
-        assert_eq!(outcome.recorder.latencies.len(), 0);
-        assert!(outcome.recorder.longest_gap() >= load.measure);
+        let recorder = perform_late(StandIn::stalled(0, HOUR), LATE / 2, HOUR).await;
+        assert_eq!(recorder.failures, [(NOT_SENT, 1)].into());
+        assert_eq!(recorder.latencies.len(), 0);
     }
 
     /// Operations that wait for a free client have less time left for their answer.
     #[tokio::test]
     async fn deadlines_count_from_the_scheduled_start() {
-        let stalled = StandIn::stalled(Duration::from_millis(200), Duration::from_millis(600));
-        let load = Load { deadline: Duration::from_millis(400), ..load(Workload::Put, 1, Some(200.0)) };
-        let outcome = put(stalled, Protocol::Unary, &load).await;
-        let latencies = &outcome.recorder.latencies;
-        assert!((300_000..500_000).contains(&latencies.max()), "{}", latencies.max());
-        assert!(outcome.recorder.failures["no answer in time"] > 0);
+        let deadline = LATE + Duration::from_millis(50);
+        let recorder = perform_late(StandIn::stalled(0, HOUR), HOUR, deadline).await;
+        assert_eq!(recorder.failures, [("no answer in time", 1)].into());
+        assert_eq!(recorder.latencies.len(), 0);
+    }
+
+    #[tokio::test]
+    async fn a_run_without_answers_is_one_long_gap() {
+        let links = links(&StandIn::stalled(0, HOUR), Protocol::Unary).await;
+        let (measure, deadline) = (Duration::from_millis(300), Duration::from_millis(50));
+        let load = Load { measure, deadline, ..load(Workload::Put, 1, Some(200.0)) };
+        let outcome = run(links, keys(), &load, &[]).await;
+        assert_eq!(outcome.recorder.latencies.len(), 0);
+        assert!(outcome.recorder.longest_gap() >= measure);
     }
 
     #[tokio::test]
     async fn conditions_on_the_last_seen_version_hold() {
         for protocol in [Protocol::Unary, Protocol::Batch] {
-            let outcome = put(StandIn::default(), protocol, &load(Workload::Cas, 1, None)).await;
+            let outcome = run_for(200, StandIn::default(), protocol, &load(Workload::Cas, 1, None)).await;
             assert!(outcome.recorder.latencies.len() > 100);
             assert_eq!(outcome.recorder.conditions_failed, 0, "{protocol:?}");
         }
@@ -333,7 +404,8 @@ mod tests {
 
     #[tokio::test]
     async fn reads_of_missing_keys_are_counted() {
-        let outcome = put(StandIn::default(), Protocol::Unary, &load(Workload::Get, 4, None)).await;
+        let outcome = run_for(200, StandIn::default(), Protocol::Unary, &load(Workload::Get, 4, None)).await;
+        assert!(outcome.recorder.missing > 100);
         assert_eq!(outcome.recorder.missing, outcome.recorder.latencies.len());
         assert_eq!(outcome.usage.len(), 1);
     }

@@ -1,4 +1,4 @@
-//! A fake KvCluster node for tests of the load generator. It keeps its keys in memory and can stall at a given time.
+//! A fake KvCluster node for tests of the load generator. It keeps its keys in memory and can stall.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -10,15 +10,18 @@ use futures_util::{Stream, StreamExt};
 use proto::v1::kv_server::{Kv, KvServer};
 use proto::v1::{self, batch_item, batch_result, condition, error_detail};
 use tokio::net::TcpListener;
-use tokio_stream::wrappers::TcpListenerStream;
+use tokio::sync::watch;
+use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
 
 /// A fake node.
 #[derive(Clone, Default, Debug)]
 pub struct StandIn {
     keys: Arc<Mutex<BTreeMap<Bytes, (Bytes, u64)>>>,
-    stall: Option<(Duration, Duration)>,
-    first_request: Arc<OnceLock<Instant>>,
+    /// Number of reads and writes so far.
+    served: watch::Sender<usize>,
+    stall: Option<(usize, Duration)>,
+    stall_start: Arc<OnceLock<Instant>>,
     /// Number of items in each message that arrived on a batch stream.
     pub batches: Arc<Mutex<Vec<usize>>>,
 }
@@ -29,21 +32,30 @@ impl StandIn {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let server = tonic::transport::Server::builder().add_service(KvServer::new(self));
-        tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+        // As on a real node. With Nagle's algorithm, an answer can wait for the client's next request.
+        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
+        tokio::spawn(server.serve_with_incoming(incoming));
         address
     }
 
-    /// Creates a node that stalls for `length`, starting `after` its first request.
-    pub fn stalled(after: Duration, length: Duration) -> Self {
+    /// Creates a node that stalls for `length` once it has served `after` operations.
+    pub fn stalled(after: usize, length: Duration) -> Self {
         StandIn { stall: Some((after, length)), ..StandIn::default() }
     }
 
+    /// Waits until `enough` accepts the number of operations that were served since this call.
+    pub async fn until(&self, enough: impl Fn(usize) -> bool) {
+        let mut served = self.served.subscribe();
+        let before = *served.borrow();
+        let done = served.wait_for(|count| enough(count - before));
+        tokio::time::timeout(Duration::from_secs(60), done).await.expect("too few operations").unwrap();
+    }
+
     async fn wait(&self) {
-        let first = *self.first_request.get_or_init(Instant::now);
         if let Some((after, length)) = self.stall
-            && first.elapsed() >= after
+            && *self.served.borrow() >= after
         {
-            tokio::time::sleep_until((first + after + length).into()).await;
+            tokio::time::sleep_until((*self.stall_start.get_or_init(Instant::now) + length).into()).await;
         }
     }
 
@@ -51,6 +63,7 @@ impl StandIn {
         let mut keys = self.keys.lock().unwrap();
         let version = keys.values().map(|(_, version)| *version).max().unwrap_or(0) + 1;
         keys.insert(key, (value, version));
+        self.served.send_modify(|count| *count += 1);
         version
     }
 
@@ -60,6 +73,7 @@ impl StandIn {
     }
 
     fn read(&self, key: &Bytes) -> v1::GetResponse {
+        self.served.send_modify(|count| *count += 1);
         v1::GetResponse { value: self.find(key), ..v1::GetResponse::default() }
     }
 
