@@ -1,6 +1,6 @@
 # Builds two images: kv-node (with kvctl and kv-sql) and kv-operator.
-#   docker build --target kv-node --tag kv-node:0.2.0 .
-#   docker build --target kv-operator --tag kv-operator:0.2.0 .
+#   docker build --target kv-node --tag kv-node:0.3.0 .
+#   docker build --target kv-operator --tag kv-operator:0.3.0 .
 # "--build-arg PGO=false" skips the profile-guided optimisation of kv-node, which runs it under load.
 # The programs write only to /data, so the root file system can be read-only.
 

@@ -627,7 +627,7 @@ spec:
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
-                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.2.0
+                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.3.0
                   rule: self.matches('^[^[:space:]]+$')
               imagePullPolicy:
                 description: 'When the image is pulled. Default: the default of Kubernetes, which depends on the tag.'

@@ -15,7 +15,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -25,7 +25,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: kvcluster.dev
   names:
@@ -170,7 +170,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: kvcluster.dev
   names:
@@ -342,7 +342,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: kvcluster.dev
   names:
@@ -582,7 +582,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvcluster
     app.kubernetes.io/name: kvcluster-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   group: kvcluster.dev
   names:
@@ -1208,7 +1208,7 @@ spec:
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
-                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.2.0
+                - message: image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.3.0
                   rule: self.matches('^[^[:space:]]+$')
               imagePullPolicy:
                 description: 'When the image is pulled. Default: the default of Kubernetes, which depends on the tag.'
@@ -2447,7 +2447,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 rules:
   - apiGroups: [kvcluster.dev]
     resources: [kvclusters]
@@ -2515,7 +2515,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.dev]
@@ -2532,7 +2532,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -2550,7 +2550,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2569,7 +2569,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2587,7 +2587,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2605,7 +2605,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   replicas: 1
   selector:
@@ -2617,7 +2617,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
     spec:
       serviceAccountName: kvcluster
       automountServiceAccountToken: true
@@ -2629,7 +2629,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: kv-operator
-          image: localhost/kv-operator:0.2.0
+          image: localhost/kv-operator:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - run
@@ -2695,7 +2695,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   failurePolicy: Ignore
   paramKind:
@@ -2758,7 +2758,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   policyName: kvcluster-needed-volumes
   validationActions: [Deny]

@@ -87,7 +87,7 @@ monitoring:
 # cluster.
 test:
   # Image of the members.
-  image: localhost/kv-node:0.2.0
+  image: localhost/kv-node:0.3.0
   storage: 1Gi
   # Defaults to the default storage class.
   storageClassName: ""

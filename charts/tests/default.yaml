@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -20,7 +20,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [kvcluster.dev]
@@ -90,7 +90,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -109,7 +109,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -129,7 +129,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -150,7 +150,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -170,7 +170,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -190,7 +190,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -203,7 +203,7 @@ spec:
       labels:
         app.kubernetes.io/name: kvcluster-operator
         app.kubernetes.io/instance: kvcluster
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
     spec:
       serviceAccountName: kvcluster
@@ -216,7 +216,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: kv-operator
-          image: localhost/kv-operator:0.2.0
+          image: localhost/kv-operator:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - run
@@ -283,7 +283,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Ignore
@@ -348,7 +348,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvcluster-operator
     app.kubernetes.io/instance: kvcluster
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: kvcluster-needed-volumes
@@ -449,13 +449,13 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/kv-operator:0.2.0
+      image: localhost/kv-operator:0.3.0
       imagePullPolicy: IfNotPresent
       args:
         - helm-test
         - --cluster=kvcluster-helm-test
         - --namespace=kvcluster-system
-        - --image=localhost/kv-node:0.2.0
+        - --image=localhost/kv-node:0.3.0
         - --storage=1Gi
         - --timeout=3m
       resources:

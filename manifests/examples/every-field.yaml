@@ -27,7 +27,7 @@ spec:
         regions: [us-east-1, us-west-2, eu-west-1]
 
   # A new image is rolled out one member at a time, and to the leader last. Use a fixed version, not "latest".
-  image: registry.example/kv-node:0.2.0
+  image: registry.example/kv-node:0.3.0
   imagePullPolicy: IfNotPresent
   imagePullSecrets:
     - name: registry-example

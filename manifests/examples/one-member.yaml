@@ -6,6 +6,6 @@ metadata:
   name: kv
 spec:
   replicas: 1
-  image: localhost/kv-node:0.2.0
+  image: localhost/kv-node:0.3.0
   storage:
     size: 1Gi

@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 5
   # Use a digest, or a tag that never changes. The operator rolls out a new image one member at a time.
-  image: localhost/kv-node:0.2.0
+  image: localhost/kv-node:0.3.0
   # For a private registry: the name of a Secret in the same namespace.
   # imagePullSecrets:
   #   - name: registry

@@ -4,7 +4,7 @@ kind: KvCluster
 metadata:
   name: kv
 spec:
-  image: localhost/kv-node:0.2.0
+  image: localhost/kv-node:0.3.0
   storage:
     size: 1Gi
   tls:

@@ -202,7 +202,7 @@ pub struct KvClusterSpec {
     #[schemars(length(max = 512))]
     #[x_kube(
         validation = Rule::new("self.matches('^[^[:space:]]+$')")
-            .message("image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.2.0")
+            .message("image must be the name of a kv-node image without spaces, as in registry.example/kv-node:0.3.0")
     )]
     pub image: String,
 
