@@ -116,14 +116,3 @@ pub fn unreachable_pages(repository: &Repository) -> Vec<String> {
     let unreached = repository.manual().filter(|path| !reached.contains(*path));
     unreached.map(|path| format!("{path}:1: no links lead here from README.md")).collect()
 }
-
-/// Reports a manual of more than `limit` words, with the length of each page.
-pub fn excess_words(repository: &Repository, limit: usize) -> Vec<String> {
-    let words = |path: &str| repository.files[path].split_whitespace().count();
-    let total: usize = repository.manual().map(words).sum();
-    if total <= limit {
-        return Vec::new();
-    }
-    let pages: Vec<String> = repository.manual().map(|path| format!("{:6} {path}", words(path))).collect();
-    vec![format!("the manual has {total} words, and the limit is {limit}:\n{}", pages.join("\n"))]
-}

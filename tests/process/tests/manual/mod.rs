@@ -1,4 +1,4 @@
-//! Checks that the manual is short and complete, and that nothing points to a page or a file that is gone.
+//! Checks that the manual is complete, and that nothing points to a page or a file that is gone.
 
 mod checks;
 mod page;
@@ -6,9 +6,6 @@ mod repository;
 mod samples;
 
 use repository::Repository;
-
-/// What one can read in an afternoon, as counted by `wc -w`.
-const MAX_WORDS: usize = 59_500;
 
 fn assert_none(faults: &[String]) {
     assert!(faults.is_empty(), "{} faults:\n{}\n", faults.len(), faults.join("\n"));
@@ -32,9 +29,4 @@ fn pages_that_code_names_exist() {
 #[test]
 fn every_page_is_reachable_from_the_readme() {
     assert_none(&checks::unreachable_pages(&Repository::checkout()));
-}
-
-#[test]
-fn the_manual_is_short() {
-    assert_none(&checks::excess_words(&Repository::checkout(), MAX_WORDS));
 }

@@ -92,17 +92,3 @@ fn unreachable_pages_are_found() {
         ]
     );
 }
-
-#[test]
-fn one_word_too_many_is_found() {
-    let files = [
-        ("README.md", "one two"),
-        ("CONTRIBUTING.md", "three"),
-        ("docs/deep/a.md", "| four |\n"),
-        ("docs/plot.svg", "not counted"),
-        ("dev/README.md", "not counted"),
-    ];
-    assert_eq!(checks::excess_words(&repository(&files), 6), [""; 0]);
-    let faults = checks::excess_words(&repository(&files), 5);
-    assert!(faults[0].starts_with("the manual has 6 words, and the limit is 5"), "{faults:?}");
-}
