@@ -389,6 +389,12 @@ impl Client {
         }
     }
 
+    /// Waits until the endpoints lead to another cluster than at first, as they do after a restore or a forced recovery.
+    /// The client follows them, unless it was built with [`Builder::keep_cluster`].
+    pub async fn cluster_replaced(&self) {
+        self.core.router.other_cluster.wait().await;
+    }
+
     /// Returns the error of one node, as an example of why none of them answers.
     pub(crate) async fn unreachable(&self) -> Error {
         let links = self.core.router.links();

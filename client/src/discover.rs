@@ -27,10 +27,10 @@ const ROUND_TRIPS: u32 = 4;
 const FIRST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks all nodes again and again, until the task is aborted.
-pub(crate) async fn run(router: Arc<Router>) {
+pub(crate) async fn run(router: Arc<Router>, keeps_cluster: bool) {
     let mut probes = JoinSet::new();
     loop {
-        round(&router).await;
+        round(&router, keeps_cluster).await;
         while probes.try_join_next().is_some() {}
         let links = router.links();
         if probes.is_empty() {
@@ -49,7 +49,7 @@ pub(crate) async fn run(router: Arc<Router>) {
 }
 
 /// Asks all nodes once.
-async fn round(router: &Router) {
+async fn round(router: &Router, keeps_cluster: bool) {
     let is_split = router.with_routes(|_| ()).is_some();
     let mut asked: FuturesUnordered<_> = router.links().into_iter().map(|link| ask(link, is_split)).collect();
     // Whether an endpoint still belongs to the known cluster, and an answer of an endpoint that does not.
@@ -68,8 +68,12 @@ async fn round(router: &Router) {
         }
     }
     if let Some(answer) = other.filter(|_| !confirmed) {
-        tracing::warn!(cluster = answer.cluster_id, "the endpoints now lead to another cluster");
-        router.replaced(&answer);
+        if router.other_cluster.set(()).is_ok() || !keeps_cluster {
+            tracing::warn!(cluster = answer.cluster_id, "the endpoints now lead to another cluster");
+        }
+        if !keeps_cluster {
+            router.replaced(&answer);
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use proto::LINKED_MEMBERS;
 use proto::v1::GetClusterResponse;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, SetOnce};
 
 use crate::error::Error;
 use crate::lane::Lane;
@@ -32,6 +32,8 @@ pub(crate) struct Router {
     pub learned: Notify,
     /// Notified when the routes may be out of date.
     pub old_routes: Notify,
+    /// Set once the endpoints have led to another cluster.
+    pub other_cluster: SetOnce<()>,
 }
 
 #[derive(Debug, Default)]
@@ -58,8 +60,17 @@ impl Router {
         for endpoint in &endpoints {
             view.links.push(Arc::new(Link::new(endpoint, &settings, &view.cluster, &doubt)?));
         }
-        let view = RwLock::new(view);
-        Ok(Self { settings, endpoints, view, turn: AtomicUsize::new(0), doubt, learned, old_routes })
+        let (view, other_cluster) = (RwLock::new(view), SetOnce::new());
+        Ok(Self {
+            settings,
+            endpoints,
+            view,
+            turn: AtomicUsize::new(0),
+            doubt,
+            learned,
+            old_routes,
+            other_cluster,
+        })
     }
 
     /// Returns the links to all known nodes.

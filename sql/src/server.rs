@@ -67,18 +67,29 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
         tokio::spawn(metrics::serve(listener, metrics.clone()));
     }
     let mut tasks = JoinSet::new();
+    let mut has_served = false;
     let service = loop {
         let service = tokio::select! {
             service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone(), metrics.clone())) => {
-                service.map_err(io::Error::from)??
+                service.map_err(io::Error::from)?
             }
             () = signals.next() => return Ok(()),
         };
+        let service = match service {
+            // A cluster that is being restored or recovered has its id long before it serves.
+            Err(failure) if has_served => {
+                tracing::warn!("cannot start afresh yet: {failure}");
+                sleep(WATCH_PERIOD).await;
+                continue;
+            }
+            service => service?,
+        };
+        has_served = true;
         metrics.ready.set(1);
         let _ = writeln!(io::stdout(), "listening on {}", listener.local_addr()?);
         tokio::select! {
             () = accept(&listener, &service.shared, args.connections as usize, &mut tasks) => {}
-            () = service.store.witness.wait() => {}
+            () = service.store.replaced() => {}
             () = signals.next() => break service,
         }
         metrics.ready.set(0);
@@ -119,7 +130,7 @@ impl Service {
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
-        let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
+        let store = Arc::new(ClusterStore::new(args.cluster().keep_cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
         metrics.saw(Some(&database.refresh().await.map_err(Failure::Catalog)?));
         let connections = args.connections as usize;
@@ -130,6 +141,10 @@ impl Service {
         chores.spawn(watch_jobs(gateway.clone()));
         let maintained = database.clone();
         chores.spawn(async move { maintained.maintain().await });
+        // An empty database stays empty, so that an import can fill it.
+        if database.latest_catalog().version() > 0 {
+            secure_counters(&database).await;
+        }
         // After an import, the tables of a large commit can no longer be read as they were before it.
         database.await_large_commit().await.map_err(Failure::Catalog)?;
         if let Some(admin) = &mut admin {
@@ -150,6 +165,26 @@ impl Service {
             workers,
         });
         Ok(Self { store, shared, _chores: chores })
+    }
+}
+
+/// Repairs the counters before clients come, if the data is new to the cluster. A failure must not keep the gateway from
+/// starting, because it may be needed to free disk space. The first statement that needs a counter then tries again.
+async fn secure_counters(database: &Database) {
+    let mut securing = std::pin::pin!(database.secure_counters());
+    let result = loop {
+        match timeout(SWEEP_PERIOD, &mut securing).await {
+            Ok(result) => break result,
+            Err(_) => {
+                tracing::info!("still comparing the counters of ids and sequences with the stored rows")
+            }
+        }
+    };
+    if let Err(error) = result {
+        tracing::warn!(
+            "cannot compare the counters of ids and sequences with the stored rows yet: {}",
+            error.message
+        );
     }
 }
 

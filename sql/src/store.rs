@@ -42,6 +42,14 @@ impl ClusterStore {
         Self { client, operations: Limits::default().operations.into(), witness: Witness::default() }
     }
 
+    /// Waits until the data or the whole cluster has been replaced.
+    pub async fn replaced(&self) {
+        tokio::select! {
+            () = self.witness.wait() => {}
+            () = self.client.cluster_replaced() => {}
+        }
+    }
+
     /// Adopts the nodes' limit, which a write with this many changes has exceeded. If only its conditions did, the next
     /// try merges its reads until they fit.
     fn learn_limit(&self, limit: u64, changes: usize) -> Result<Outcome> {
@@ -77,6 +85,14 @@ impl ClusterStore {
 impl Store for ClusterStore {
     fn limits(&self) -> Limits {
         Limits { operations: self.operations.load(Relaxed), ..Limits::default() }
+    }
+
+    fn cluster(&self) -> BoxFuture<'_, Result<String>> {
+        Box::pin(async move {
+            let id = self.client.cluster().await.map_err(sql_error)?.cluster_id;
+            // A node that has yet to join has none, and another node may answer next time.
+            if id.is_empty() { Err(sql_error(client::Error::NoLeader)) } else { Ok(id) }
+        })
     }
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {

@@ -45,6 +45,7 @@ pub struct Builder {
     election_backoff: Option<Backoff>,
     retry_share: f64,
     under_way: usize,
+    keeps_cluster: bool,
     #[cfg(feature = "tls")]
     security: security::Security,
 }
@@ -62,6 +63,7 @@ impl Builder {
             }),
             retry_share: 0.1,
             under_way: 4_096,
+            keeps_cluster: false,
             #[cfg(feature = "tls")]
             security: security::Security::default(),
         }
@@ -101,6 +103,14 @@ impl Builder {
         self
     }
 
+    /// Keeps the client from following its endpoints to another cluster, as after a restore or a forced recovery. Its
+    /// calls then fail. Use it if you cache what you have read, and connect anew after [`Client::cluster_replaced`].
+    #[must_use]
+    pub fn keep_cluster(mut self) -> Self {
+        self.keeps_cluster = true;
+        self
+    }
+
     /// Limits the number of attempts that wait for a response from the same node. The default is 4,096. Further
     /// attempts are queued.
     #[must_use]
@@ -128,7 +138,7 @@ impl Builder {
         // Registers for the notification before the first node is asked, so that no answer is missed.
         learned.as_mut().enable();
         let core = Core {
-            discovery: tokio::spawn(crate::discover::run(router.clone())),
+            discovery: tokio::spawn(crate::discover::run(router.clone(), self.keeps_cluster)),
             routing: tokio::spawn(crate::routes::run(router.clone())),
             router: router.clone(),
             sessions: Sessions::new(),

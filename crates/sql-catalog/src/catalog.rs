@@ -202,6 +202,21 @@ impl Catalog {
         self.objects.values()
     }
 
+    /// Returns the highest id that a descriptor has taken from the counter, if any has.
+    #[must_use]
+    pub fn highest_id(&self) -> Option<Oid> {
+        let highest = |object: &Object| match object {
+            Object::Table(table) => {
+                let built = table.builds.iter().filter_map(|build| build.storages.clone().next_back());
+                table.storages().chain(built).chain(parts_of(table)).fold(table.id, Oid::max)
+            }
+            Object::Sequence(sequence) => sequence.id.max(sequence.storage),
+            Object::Enum(ty) => ty.id.saturating_add(1),
+            Object::Schema(_) | Object::View(_) | Object::Role(_) => object.id(),
+        };
+        self.objects().map(highest).max().filter(|id| *id >= FIRST_USER_OID)
+    }
+
     /// Returns all builds, each with its table.
     pub fn builds(&self) -> impl Iterator<Item = (&Arc<Table>, &Build)> {
         let tables = self.building.iter().filter_map(|id| self.table(*id).ok());

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `b` | | nothing: see [`BIRTH`] |
 //! | `c` | the id of an object (4 bytes) | its descriptor; for the id 0, the [`Lock`](crate::Lock) |
+//! | `e` | `b` or `e` | the beginning and the end of the latest repair of the counters: see [`REPAIR`] |
 //! | `f` | the id of a table, and the start and the end of some storage ids (4 bytes each) | the sign of life of a load that fills them |
 //! | `g` | the id of a gateway (8 bytes) | its sign of life |
 //! | `i` | | the counter of ids |
@@ -34,6 +35,10 @@ pub const BIRTH: &[u8] = b"\xffsql/b";
 pub const IDS: &[u8] = b"\xffsql/i";
 /// The key of the counter of row ids, which all tables without a primary key share.
 pub const ROW_IDS: &[u8] = b"\xffsql/r";
+/// The key that says in which cluster the counters were last compared with the data.
+pub const REPAIR: &[u8] = b"\xffsql/eb";
+/// The key that says that this repair has ended.
+pub const REPAIRED: &[u8] = b"\xffsql/ee";
 /// What the keys of all descriptors begin with.
 pub const DESCRIPTORS: &[u8] = b"\xffsql/c";
 /// The key of the lock of a large commit.
@@ -50,8 +55,10 @@ pub const LOADS: &[u8] = b"\xffsql/f";
 pub const PROGRESS: &[u8] = b"\xffsql/p";
 /// What the keys of their statements begin with.
 pub const STATEMENTS: &[u8] = b"\xffsql/q";
-const SEQUENCES: &[u8] = b"\xffsql/s";
-const TABLES: &[u8] = b"\xffsql/t";
+/// What the keys of the states of all sequences begin with.
+pub const SEQUENCES: &[u8] = b"\xffsql/s";
+/// What the keys of all rows, index entries and slots begin with.
+pub const TABLES: &[u8] = b"\xffsql/t";
 
 /// Returns the key of an object's descriptor.
 #[must_use]

@@ -174,7 +174,7 @@ pub struct Sequence {
     pub schema: Oid,
     /// The name.
     pub name: String,
-    /// The id in the key of its value. `RESTART` replaces it, and so discards the blocks that gateways have taken.
+    /// The id in the key of its value. `RESTART` replaces it, and so discards the values that gateways have reserved.
     pub storage: Oid,
     /// The first value under that key.
     pub first: i64,
@@ -199,6 +199,19 @@ pub struct Sequence {
     /// Its owner, and the privileges of others.
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub access: Access,
+}
+
+impl Sequence {
+    /// Returns the lowest and the highest value of a type, if a sequence can have that type.
+    #[must_use]
+    pub fn bounds(ty: Type) -> Option<(i64, i64)> {
+        match ty {
+            Type::INT2 => Some((i16::MIN.into(), i16::MAX.into())),
+            Type::INT4 => Some((i32::MIN.into(), i32::MAX.into())),
+            Type::INT8 => Some((i64::MIN, i64::MAX)),
+            _ => None,
+        }
+    }
 }
 
 /// An enum.

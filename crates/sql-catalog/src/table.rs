@@ -54,6 +54,8 @@ pub struct Table {
 impl Table {
     /// The hidden `bigint` column of a table without a primary key. It is not in [`Table::columns`].
     pub const ROW_ID: ColumnId = 0;
+    /// The highest id of a column.
+    pub const MAX_COLUMNS: ColumnId = 1600;
 
     /// Returns the column with this id.
     #[must_use]

@@ -92,6 +92,7 @@ fn public_stays_dropped() {
 #[test]
 fn keys_keep_their_layout() {
     assert_eq!([keys::VERSION, keys::IDS, keys::ROW_IDS], [b"\xffsql/v", b"\xffsql/i", b"\xffsql/r"]);
+    assert_eq!([keys::REPAIR, keys::REPAIRED], [b"\xffsql/eb", b"\xffsql/ee"]);
     assert_eq!(keys::descriptor(0x4001), b"\xffsql/c\0\0\x40\x01"[..]);
     assert_eq!(keys::sequence(0x4001), b"\xffsql/s\0\0\x40\x01"[..]);
     assert_eq!(keys::gateway(7), b"\xffsql/g\0\0\0\0\0\0\0\x07"[..]);

@@ -1,4 +1,4 @@
-//! `kv_check`, which compares indexes and materialized views with their tables.
+//! `kv_check`, which compares indexes, materialized views and counters with their tables.
 //!
 //! It adds up a hash of what each row should have stored, and subtracts one of what is there. So it reads every key once,
 //! and needs no memory.
@@ -7,8 +7,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use sql_catalog::{Object, Privileges, Table, keys, slots};
 use sql_exec::Runtime;
-use sql_txn::{Mark, Span};
-use sql_types::{Numeric, Oid, Result, Value, error};
+use sql_txn::{Findings, Mark, Span};
+use sql_types::{Notice, Numeric, Oid, Result, Severity, SqlState, Value, error};
 
 use crate::Request;
 use crate::change::Change;
@@ -16,17 +16,31 @@ use crate::rows::{PAGE, Scan};
 
 /// Checks some tables, or all that the role may read. Returns the name of each index and view, and the number of rows that
 /// it covers.
-pub async fn check_tables(mut tables: Vec<Oid>, runtime: &mut Runtime<'_>) -> Result<Vec<(String, i64)>> {
-    let mut notices = Vec::new();
+pub async fn check_tables(
+    mut tables: Vec<Oid>,
+    runtime: &mut Runtime<'_>,
+    warnings: &mut Vec<Notice>,
+) -> Result<Vec<(String, i64)>> {
+    let (mut notices, is_all) = (Vec::new(), tables.is_empty());
     let mut change = Change::new(Request::default(), runtime, &mut notices);
     let _hold = change.transaction.hold().await?;
-    if tables.is_empty() {
+    if is_all {
         let is_readable = |id: &Oid| change.readable(*id).is_ok();
         tables = change.draft.objects().map(Object::id).filter(is_readable).collect();
     }
+    tables.iter().try_for_each(|id| change.readable(*id))?;
+    let Findings { damage, sequences } = change.transaction.audit(&tables, is_all).await?;
+    warnings.extend(sequences.into_iter().map(|message| {
+        Notice::new(Severity::Warning, SqlState::WARNING, message).with_hint("Move it forward with setval.")
+    }));
+    if !damage.is_empty() {
+        return Err(error!(DATA_CORRUPTED, "{}", damage.join("; ")).with_hint(
+            "A forced recovery can leave this behind. CALL kv_repair() moves the counters forward, and deletes the keys \
+             that belong to no table or index. Take a backup first if you may need them.",
+        ));
+    }
     let mut tallies = Vec::new();
     for id in tables {
-        change.readable(id)?;
         tallies.extend(change.check_table(&*change.table(id)?).await?);
     }
     let wrong = Vec::from_iter(

@@ -11,8 +11,6 @@ use crate::syntax::{
     argument, built_in_name, check_collation, definitions, malformed, optional, refuse, required, string_node,
 };
 
-const MAX_COLUMNS: ColumnId = 1600;
-
 /// What follows the type of a column.
 #[derive(Default)]
 struct Clauses<'a> {
@@ -160,8 +158,8 @@ impl Change<'_> {
         check_column_name(&old, name)?;
         check_column_type(name, ty)?;
         let id = old.next_column;
-        if id > MAX_COLUMNS {
-            bail!(TOO_MANY_COLUMNS, "tables can have at most {MAX_COLUMNS} columns");
+        if id > Table::MAX_COLUMNS {
+            bail!(TOO_MANY_COLUMNS, "tables can have at most {} columns", Table::MAX_COLUMNS);
         }
         let column = Column::new(id, self.new_ids(1).await?, name.to_owned(), ty);
         self.draft.edit_table(table, |table| {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{AlterSeqStmt, CreateSeqStmt, DefElem, ObjectType};
 use sql_catalog::{Access, Catalog, ColumnDefault, ColumnId, Kind, Object, Privileges, Sequence};
-use sql_types::{Error, Oid, Result, Type, bail, text};
+use sql_types::{Error, Oid, Result, Type, bail, error, text};
 
 use crate::change::Change;
 use crate::column::column;
@@ -40,15 +40,12 @@ impl<'a> Options<'a> {
 
 /// Returns the lowest and the highest value of a type, which must be one for a sequence.
 pub(crate) fn bounds(ty: Type) -> Result<(i64, i64)> {
-    match ty {
-        Type::INT2 => Ok((i16::MIN.into(), i16::MAX.into())),
-        Type::INT4 => Ok((i32::MIN.into(), i32::MAX.into())),
-        Type::INT8 => Ok((i64::MIN, i64::MAX)),
-        _ => bail!(
+    Sequence::bounds(ty).ok_or_else(|| {
+        error!(
             INVALID_PARAMETER_VALUE,
             "the type of a sequence or identity must be smallint, integer, or bigint"
-        ),
-    }
+        )
+    })
 }
 
 /// Changes the type of a sequence. Limits that were those of the old type become those of the new one.

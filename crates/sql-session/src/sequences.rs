@@ -5,7 +5,7 @@ use imbl::OrdMap;
 use sql_catalog::{Catalog, ColumnDefault, Object, Privileges, Sequence};
 use sql_exec::Sequences;
 use sql_functions::SequenceCall;
-use sql_txn::Transaction;
+use sql_txn::{CachedValues, Transaction};
 use sql_types::{Error, Oid, Result, Value, bail, error};
 
 /// What `currval` and `lastval` return. A rollback does not change it.
@@ -13,6 +13,7 @@ use sql_types::{Error, Oid, Result, Value, bail, error};
 pub(crate) struct SequenceValues {
     current: OrdMap<Oid, i64>,
     last: Option<Oid>,
+    cached: CachedValues,
     /// Whether the running statement may change only temporary objects.
     pub is_read_only: bool,
     /// The role of the running statement.
@@ -74,13 +75,13 @@ impl SequenceValues {
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name}() in a read-only transaction");
         }
         let Some(value) = arguments.get(1) else {
-            let value = transaction.next_value(id).await?;
+            let value = transaction.next_value(id, &self.cached).await?;
             self.current.insert(id, value);
             self.last = Some(id);
             return Ok(value);
         };
         let (value, is_called) = (value.as_int()?, arguments.get(2).map_or(Ok(true), Value::as_bool)?);
-        transaction.set_value(id, value, is_called).await?;
+        transaction.set_value(id, value, is_called, &self.cached).await?;
         if is_called {
             self.current.insert(id, value);
         }

@@ -26,6 +26,26 @@ canaries::canaries! {
     CoarseningLosesReads,
     /// A block of a counter is taken without a condition.
     BlockIsTakenBlindly,
+    /// The key of a sequence is written without a condition.
+    SequenceIsWrittenBlindly,
+    /// Spare values of a sequence are handed out after another gateway has drawn later ones.
+    OvertakenSparesAreUsed,
+    /// A request gets a spare value on the strength of a read that was sent before it came.
+    LatecomerGetsSpare,
+    /// Spare values are returned without a condition.
+    SparesAreReturnedBlindly,
+    /// The unused values of a statement are taken back after later ones were handed out.
+    OvertakenRunIsTakenBack,
+    /// A statement uses values that an earlier one of its transaction has left over.
+    StatementUsesOldValues,
+    /// A repair in another cluster counts as one in this cluster.
+    NewClusterIsNotNoticed,
+    /// A repair from before an import counts as one of the imported data.
+    ImportIsNotNoticed,
+    /// A repair does not look at the stored keys and rows.
+    RepairIgnoresRows,
+    /// A repair does not skip the values that were handed out in the lost time.
+    RepairHasNoMargin,
     /// A writer does not wait for the lock of a large commit.
     WriterIgnoresLock,
     /// A large commit does not validate its reads.

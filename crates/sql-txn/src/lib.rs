@@ -17,10 +17,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sql_types::{Error, error};
 
-pub use database::{Database, Records};
+pub use database::{Database, Findings, Records};
 pub use span::Span;
 pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Write};
-pub use transaction::{Deferred, Load, Mark, Transaction};
+pub use transaction::{CachedValues, Deferred, Load, Mark, Transaction};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]

@@ -17,6 +17,9 @@ pub trait Store: Send + Sync {
     /// Returns the limits of one write.
     fn limits(&self) -> Limits;
 
+    /// Returns the id of the cluster, which a restore or a forced recovery changes. One store never reaches two clusters.
+    fn cluster(&self) -> BoxFuture<'_, Result<String>>;
+
     /// Reads a key.
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>>;
 
@@ -131,6 +134,8 @@ pub struct Limits {
     pub operations: usize,
     /// How long the owner of a large commit or of a build may be silent before others take over.
     pub silence: Duration,
+    /// How often in a row a gateway must be the only one to draw from a sequence before it reserves spare values.
+    pub solo_rounds: u32,
 }
 
 impl Default for Limits {
@@ -142,6 +147,7 @@ impl Default for Limits {
             request_bytes: 4 << 20,
             operations: 10_000,
             silence: Duration::from_secs(5),
+            solo_rounds: 128,
         }
     }
 }

@@ -6,14 +6,14 @@ use futures_util::future::join_all;
 use sql_tests::{Connection, Gateway};
 use testing::Cluster;
 
-async fn two_gateways() -> (Cluster, [Gateway; 2], Connection, Connection) {
+pub async fn two_gateways() -> (Cluster, [Gateway; 2], Connection, Connection) {
     let (cluster, first) = Gateway::with_node(&[]).await;
     let second = Gateway::start(&cluster, &[]).await;
     let (a, b) = (first.connect().await, second.connect().await);
     (cluster, [first, second], a, b)
 }
 
-async fn state(connection: &mut Connection, sql: &str) -> String {
+pub async fn state(connection: &mut Connection, sql: &str) -> String {
     connection.query(sql).await.state().unwrap_or("none").to_owned()
 }
 
@@ -46,8 +46,7 @@ async fn open_transaction_maintains_an_index_that_is_created_meanwhile() {
 
 #[tokio::test]
 async fn replay_renews_only_the_values_that_the_client_has_not_seen() {
-    let (_cluster, gateways, mut a, _) = two_gateways().await;
-    let mut b = gateways[0].connect().await;
+    let (_cluster, _gateways, mut a, mut b) = two_gateways().await;
     a.rows("CREATE SEQUENCE s; CREATE TABLE t (n bigint, at timestamptz, grew bool)").await;
     a.rows("INSERT INTO t VALUES (0, now(), true)").await;
     let update = "UPDATE t SET n = nextval('s'), at = clock_timestamp(), grew = clock_timestamp() > at";

@@ -20,5 +20,7 @@ mod oracle;
 mod privileges;
 mod protocol;
 mod reads;
+mod recovery;
 mod rules;
+mod sequences;
 mod simulation;

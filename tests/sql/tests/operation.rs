@@ -18,13 +18,14 @@ pub async fn client(cluster: &Cluster) -> Client {
     Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap()
 }
 
-/// Runs a command of `kvctl` that takes `--admin-endpoint`, and must succeed.
-pub async fn kvctl(cluster: &Cluster, arguments: &[&str]) {
+/// Runs a command of `kvctl` that takes `--admin-endpoint`, and must succeed. Returns its output.
+pub async fn kvctl(cluster: &Cluster, arguments: &[&str]) -> String {
     let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
     command.args(arguments).arg(format!("--endpoints={}", cluster.nodes[0].client_address()));
     command.arg(format!("--admin-endpoint={}", cluster.nodes[0].peer_address()));
     let output = command.output().await.unwrap();
     assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[tokio::test]
@@ -99,6 +100,7 @@ async fn tables_come_back_whole_from_a_backup() {
     kvctl("backup", &cluster).await;
     old.rows("UPDATE t SET name = 'c' WHERE name = 'a'; CREATE TABLE u AS SELECT 7").await;
     kvctl("backup", &cluster).await;
+    let lost = old.rows("INSERT INTO t (name) VALUES ('lost') RETURNING id").await.concat();
 
     let restored = Cluster::empty(1, Options::default()).await;
     kvctl("restore", &restored).await;
@@ -108,6 +110,7 @@ async fn tables_come_back_whole_from_a_backup() {
     new.rows("INSERT INTO t (name) VALUES ('a')").await;
     assert_eq!(new.rows("SELECT name FROM t ORDER BY id").await, ["c", "b", "a"]);
     assert_eq!(new.rows("TABLE u").await, ["7"]);
+    assert_eq!(new.rows(&format!("SELECT id > {lost} + 1000000 FROM t WHERE name = 'a'")).await, ["t"]);
 }
 
 #[tokio::test]

@@ -75,6 +75,9 @@ pub(super) async fn values(
 ) -> Result<bool> {
     let position = cursor.state_or(|| 0_usize)?;
     let Some(row) = rows.get(*position) else { return Ok(false) };
+    if *position == 0 && rows.len() > 1 {
+        cx.transaction.expect_rows(rows.len());
+    }
     *position += 1;
     for (var, expr) in columns.iter().zip(row) {
         let value = cx.eval(expr).await?;

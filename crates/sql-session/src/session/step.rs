@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use sql_txn::Transaction;
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Reservation, Result, SqlState, bail};
 
@@ -113,7 +115,12 @@ impl Session {
         if !step.is_repeated {
             identity.client.start_statement(self.state.settings.current.statement_timeout);
         }
-        match interruptible(&*identity.client, self.perform(step)).await? {
+        let mut result = interruptible(&*identity.client, self.perform(step)).await;
+        let unused = self.transaction.as_mut().and_then(Transaction::end_statement);
+        if let Some(giving_back) = unused.filter(|_| !result.as_ref().is_err_and(is_interrupt)) {
+            result = interruptible(&*identity.client, giving_back.map(Ok)).await.and(result);
+        }
+        match result? {
             Some(ending) => self.end(ending).await,
             None => Ok(()),
         }

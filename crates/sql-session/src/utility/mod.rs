@@ -56,7 +56,10 @@ impl Session {
             // All that has been committed is durable, and no session listens.
             NodeEnum::CheckPointStmt(_) => "CHECKPOINT",
             NodeEnum::UnlistenStmt(_) => "UNLISTEN",
-            NodeEnum::CallStmt(call) if check::is_check(call) => return self.check_tables(call).await,
+            NodeEnum::CallStmt(call) if check::calls(call, "kv_check") => {
+                return self.check_tables(call).await;
+            }
+            NodeEnum::CallStmt(call) if check::calls(call, "kv_repair") => self.repair(call).await?,
             _ if sql_schema::is_schema_change(&tree.node) => {
                 return self.change_schema(tree, &parameters, types).await;
             }
@@ -92,7 +95,7 @@ impl Session {
             }
             NodeEnum::VariableShowStmt(show) => texts(&[&self.state.settings.get(&show.name)?.0]),
             NodeEnum::ExplainStmt(_) => texts(&["QUERY PLAN"]),
-            NodeEnum::CallStmt(call) if check::is_check(call) => {
+            NodeEnum::CallStmt(call) if check::calls(call, "kv_check") => {
                 Some([Column::computed("name", Type::TEXT), Column::computed("rows", Type::INT8)].into())
             }
             NodeEnum::FetchStmt(fetch) if !fetch.ismove => {

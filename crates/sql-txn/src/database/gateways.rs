@@ -42,7 +42,6 @@ pub(super) async fn watch(database: &Database) {
 async fn round(database: &Database, beat: i64, records: &mut Records<Sign>) -> Result<()> {
     let store = database.store();
     let catalog = database.catalogs().present().await?;
-    database.discard_old_blocks();
     let mut owners = BTreeMap::new();
     for object in catalog.objects() {
         if let Object::Schema(schema) = object

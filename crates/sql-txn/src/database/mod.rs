@@ -9,6 +9,9 @@ mod jobs;
 mod loads;
 mod locks;
 mod records;
+mod repair;
+mod sequences;
+mod series;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -17,21 +20,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{join, join5};
+use futures_util::future::{join3, join5};
 use futures_util::lock::Mutex as AsyncMutex;
 use sql_catalog::Catalog;
 use sql_types::{Budget, Error, Oid, Result};
 
-use crate::{Hold, Limits, Priority, Store, Transaction, lock};
+use crate::{Hold, Limits, Priority, Read, Store, Transaction, lock};
 use catalogs::Catalogs;
 pub(crate) use catalogs::{Sighting, version_changes, version_is, version_value};
-pub(crate) use counters::Series;
-use counters::{Block, SharedBlock};
+use counters::Block;
 use groups::Group;
 pub(crate) use groups::Slot;
 pub(crate) use loads::LoadRecord;
 pub(crate) use locks::Owner;
 pub use records::Records;
+pub use repair::Findings;
+use repair::Gate;
+pub(crate) use repair::Survey;
+use sequences::Counter;
+pub(crate) use sequences::Source;
+pub(crate) use series::{Run, Series};
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
@@ -45,10 +53,9 @@ struct Shared {
     catalogs: Catalogs,
     ids: AsyncMutex<Block>,
     row_ids: AsyncMutex<Block>,
-    /// The id and the block of each sequence, by its storage.
-    sequences: Mutex<BTreeMap<Oid, (Oid, SharedBlock)>>,
-    /// The number of values that were drawn from sequences.
-    draws: AtomicU64,
+    /// The sequences that are in use or have lately been, by their storage.
+    sequences: Mutex<BTreeMap<Oid, Arc<Counter>>>,
+    gate: Gate,
     dead_gateways: Mutex<Vec<u64>>,
     /// The transactions that have the lock of a large commit, or are trying to take it.
     owners: Mutex<BTreeSet<u64>>,
@@ -69,7 +76,7 @@ impl Database {
             ids: AsyncMutex::default(),
             row_ids: AsyncMutex::default(),
             sequences: Mutex::default(),
-            draws: AtomicU64::default(),
+            gate: Gate::default(),
             dead_gateways: Mutex::default(),
             owners: Mutex::default(),
             groups: Mutex::default(),
@@ -109,7 +116,7 @@ impl Database {
             groups::watch(self),
             loads::watch(self),
         );
-        join(jobs::run(self.store()), watchers).await;
+        join3(jobs::run(self.store()), watchers, sequences::watch(self)).await;
     }
 
     /// Returns the timestamp of the write that has set a key, if that has a value now.
@@ -162,4 +169,9 @@ pub(crate) fn encode_number(number: i64) -> Bytes {
 
 fn decode_number(value: &[u8]) -> Result<i64> {
     value.try_into().map(i64::from_be_bytes).map_err(|_| Error::corrupt("a counter"))
+}
+
+/// Returns the number that a counter has, unless its key is absent.
+fn number_in(read: &Read) -> Result<Option<i64>> {
+    read.value.as_deref().map(decode_number).transpose()
 }

@@ -1,5 +1,6 @@
 //! A transaction, over all its tries.
 
+mod audit;
 mod claims;
 mod commit;
 mod deferred;
@@ -27,6 +28,7 @@ use deferred::Deferrals;
 pub use deferred::Deferred;
 pub use load::Load;
 use reads::Reads;
+pub use sequences::CachedValues;
 use sequences::Drawn;
 use writes::Writes;
 

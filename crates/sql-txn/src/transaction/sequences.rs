@@ -1,19 +1,47 @@
 //! The values that a transaction draws from counters.
 //!
 //! A sequence that the transaction has created or restarted counts here, because nobody else can see it. The commit
-//! stores its last value.
+//! stores its last value. Of any other sequence, a statement takes as many values at once as it is likely to need.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::mem::take;
+use std::sync::{Arc, Mutex};
 
-use sql_catalog::{Object, Sequence, keys};
+use futures_util::future::BoxFuture;
+use sql_catalog::{Catalog, Object, Sequence, keys};
 use sql_types::{Error, Oid, Reservation, Result, bail, error};
 
 use super::Transaction;
-use crate::database::{Series, encode_number};
+use crate::canary::{Canary, planted};
+use crate::database::{Run, Series, Source, encode_number};
+use crate::lock;
 
 /// The memory that remembering a value takes, in bytes. Vectors grow by doubling.
 const VALUE_BYTES: usize = 16;
+/// A statement that runs out of values takes this many times as many as it has used.
+const GROWTH: i64 = 3;
+/// The most values that a statement takes at once, unless `CACHE` is higher.
+const LARGEST_RUN: i64 = 16_384;
+
+/// The values that a session has taken ahead because of `CACHE`, by the id of their sequence. Clones share them, so a
+/// replay never gets the same ones again.
+#[derive(Clone, Default)]
+pub struct CachedValues(Arc<Mutex<BTreeMap<Oid, (Source, Run)>>>);
+
+impl CachedValues {
+    fn next(&self, id: Oid, source: Source) -> Option<i64> {
+        let mut cached = lock(&self.0);
+        let (_, run) = cached.get_mut(&id).filter(|(own, _)| *own == source)?;
+        run.take(1).map(|taken| taken.first)
+    }
+
+    fn keep(&self, id: Oid, source: Source, run: Run, catalog: &Catalog) {
+        let mut cached = lock(&self.0);
+        if cached.insert(id, (source, run)).is_none() {
+            cached.retain(|id, _| catalog.sequence(*id).is_ok());
+        }
+    }
+}
 
 /// The values that earlier tries have drawn. The client may have seen them, so the next try gets them again.
 pub(super) struct Drawn {
@@ -21,9 +49,22 @@ pub(super) struct Drawn {
     ids: Tape<(Oid, u32)>,
     /// The values of each sequence, by its storage.
     values: BTreeMap<Oid, Tape<i64>>,
-    /// The gateway's number of draws, unless others have drawn since the first of `values`.
-    draws: Option<u64>,
+    /// The values to which `setval` has advanced sequences, each with the storage.
+    advances: Tape<(Oid, i64)>,
+    /// Whether the client has seen none of the values that this try has not had yet.
+    is_rest_unseen: bool,
+    /// What the running statement has of each sequence, by its storage.
+    stocks: BTreeMap<Oid, Stock>,
+    /// The number of rows that the running statement is likely to have.
+    expected_rows: i64,
     memory: Reservation,
+}
+
+struct Stock {
+    source: Source,
+    unused: Run,
+    /// How many values the statement has used.
+    used: i64,
 }
 
 #[derive(Default)]
@@ -46,12 +87,22 @@ impl<T: Copy> Tape<T> {
 
 impl Drawn {
     pub fn new(memory: Reservation) -> Self {
-        Self { ids: Tape::default(), values: BTreeMap::new(), draws: None, memory }
+        let (ids, values, advances, is_rest_unseen, stocks, expected_rows) = Default::default();
+        Self { ids, values, advances, is_rest_unseen, stocks, expected_rows, memory }
     }
 
     pub fn rewind(&mut self) {
-        self.ids.used = 0;
+        (self.ids.used, self.advances.used, self.is_rest_unseen) = (0, 0, false);
         self.values.values_mut().for_each(|tape| tape.used = 0);
+    }
+
+    fn stock(&mut self, source: Source) -> &mut Stock {
+        let new = || Stock { source, unused: Run::default(), used: 0 };
+        let stock = self.stocks.entry(source.storage).or_insert_with(new);
+        if stock.source != source {
+            *stock = new();
+        }
+        stock
     }
 }
 
@@ -73,45 +124,109 @@ impl Transaction {
     }
 
     /// Returns the next value of a sequence. After starting over, it returns the same values again.
-    pub async fn next_value(&mut self, sequence: Oid) -> Result<i64> {
+    pub async fn next_value(&mut self, sequence: Oid, cached: &CachedValues) -> Result<i64> {
         let sequence = self.catalog().sequence(sequence)?.clone();
-        if self.is_new(&sequence) {
+        let Some(source) = self.source(&sequence) else {
             let key = (sequence.id, sequence.storage);
-            let next = Series::of(&sequence).after(self.this.new_sequences.get(&key).copied());
-            let next = next.ok_or_else(|| ended(&sequence))?;
+            let next = Series::of(&sequence).run_after(self.this.new_sequences.get(&key).copied(), 1);
+            let next = next.ok_or_else(|| ended(&sequence))?.first;
             self.this.new_sequences.insert(key, next);
             return Ok(next);
-        }
+        };
         // A load is never repeated, and may have any number of rows.
         if self.is_loading() {
-            return self
-                .database
-                .next_value(&sequence, self.this.base.version())
-                .await?
-                .ok_or_else(|| ended(&sequence));
+            return self.fresh_value(&sequence, source, cached).await;
         }
-        if let Some(again) = self.drawn.values.get_mut(&sequence.storage).and_then(Tape::replay) {
+        if let Some(again) = self.earlier_value(source).await? {
             return Ok(again);
         }
         self.drawn.memory.grow(VALUE_BYTES)?;
-        *self.drawn.draws.get_or_insert_with(|| self.database.draws()) += 1;
-        let next = self.database.next_value(&sequence, self.this.base.version()).await?;
-        let next = next.ok_or_else(|| ended(&sequence))?;
+        let next = self.fresh_value(&sequence, source, cached).await?;
         self.drawn.values.entry(sequence.storage).or_default().record(next);
         Ok(next)
     }
 
-    /// Forgets the values of earlier tries that this one has not had yet, if others may have drawn later ones.
-    /// Otherwise they are as good as new, and keeping them avoids a gap.
-    pub fn discard_overtaken_values(&mut self) {
-        if self.drawn.draws != Some(self.database.draws()) {
-            self.drawn.values.values_mut().for_each(|tape| tape.values.truncate(tape.used));
+    /// Returns the value that an earlier try has drawn at this point, unless a new one has to take its place.
+    async fn earlier_value(&mut self, source: Source) -> Result<Option<i64>> {
+        let is_first_of_statement = !self.drawn.stocks.contains_key(&source.storage);
+        self.drawn.stock(source);
+        let Some(tape) = self.drawn.values.get_mut(&source.storage) else { return Ok(None) };
+        // If nobody has drawn since, the old values are as good as new, and keeping them avoids a gap.
+        if self.drawn.is_rest_unseen
+            && is_first_of_statement
+            && source.cache == 1
+            && tape.used < tape.values.len()
+            && Box::pin(self.database.last_value(source)).await? != tape.values.last().copied()
+        {
+            tape.values.truncate(tape.used);
         }
+        Ok(tape.replay())
     }
 
-    /// Sets a sequence, as `setval` does. This is a schema change, so that all gateways discard their blocks.
-    pub async fn set_value(&mut self, sequence: Oid, value: i64, is_called: bool) -> Result<()> {
-        let mut sequence = Sequence::clone(self.catalog().sequence(sequence)?);
+    async fn fresh_value(
+        &mut self,
+        sequence: &Sequence,
+        source: Source,
+        cached: &CachedValues,
+    ) -> Result<i64> {
+        if let Some(value) = cached.next(sequence.id, source) {
+            return Ok(value);
+        }
+        let expected_rows = self.drawn.expected_rows;
+        let stock = self.drawn.stock(source);
+        if stock.unused.count == 0 {
+            let wanted =
+                (expected_rows - stock.used).max(stock.used.saturating_mul(GROWTH)).clamp(1, LARGEST_RUN);
+            stock.unused = Box::pin(self.database.draw(source, wanted)).await?.unwrap_or_default();
+        }
+        let mut run = stock.unused.take(source.cache).ok_or_else(|| ended(sequence))?;
+        stock.used = stock.used.saturating_add(run.count);
+        let value = run.first;
+        run.take(1);
+        if run.count > 0 {
+            cached.keep(sequence.id, source, run, self.catalog());
+        }
+        Ok(value)
+    }
+
+    /// Notes that the running statement is likely to need a value of its sequences for each of this many rows.
+    pub fn expect_rows(&mut self, rows: usize) {
+        self.drawn.expected_rows = rows.try_into().unwrap_or(i64::MAX);
+    }
+
+    /// Ends a statement, so that the next one draws values of its own. If it has taken more than it has used, the result
+    /// gives those back. Dropping the result only leaves a gap.
+    #[must_use]
+    pub fn end_statement(&mut self) -> Option<BoxFuture<'static, ()>> {
+        self.drawn.expected_rows = 0;
+        if planted(Canary::StatementUsesOldValues) {
+            return None;
+        }
+        let mut stocks = take(&mut self.drawn.stocks);
+        stocks.retain(|_, stock| stock.unused.count > 0);
+        let database = (!stocks.is_empty()).then(|| self.database.clone())?;
+        Some(Box::pin(async move {
+            for Stock { source, unused, .. } in stocks.into_values() {
+                database.take_back(source, unused).await;
+            }
+        }))
+    }
+
+    /// Lets this try replace the values of earlier tries that it has not had yet, if others have drawn later ones.
+    pub fn discard_overtaken_values(&mut self) {
+        self.drawn.is_rest_unseen = true;
+    }
+
+    /// Sets a sequence, as `setval` does. A step forward takes effect at once. Anything else restarts the sequence, which
+    /// is a schema change.
+    pub async fn set_value(
+        &mut self,
+        id: Oid,
+        value: i64,
+        is_called: bool,
+        cached: &CachedValues,
+    ) -> Result<()> {
+        let mut sequence = Sequence::clone(self.catalog().sequence(id)?);
         let Sequence { name, min, max, .. } = &sequence;
         if !(*min..=*max).contains(&value) {
             bail!(
@@ -119,7 +234,11 @@ impl Transaction {
                 "setval: value {value} is out of bounds for sequence \"{name}\" ({min}..{max})"
             );
         }
-        if !self.is_new(&sequence) {
+        lock(&cached.0).remove(&id);
+        if let Some(source) = self.source(&sequence) {
+            if is_called && Box::pin(self.advance(source, value)).await? {
+                return Ok(());
+            }
             self.delete(keys::sequence(sequence.storage))?;
         }
         (sequence.storage, sequence.first) = (self.new_ids(1).await?, value);
@@ -129,17 +248,45 @@ impl Transaction {
         self.put_object(Object::Sequence(Arc::new(sequence)))
     }
 
+    /// Moves a sequence forward to a value. Returns false if that would be a step back.
+    async fn advance(&mut self, source: Source, value: i64) -> Result<bool> {
+        // Nothing undoes it, so the privileges must be the present ones.
+        self.confirm().await?;
+        let unused = take(&mut self.drawn.stock(source).unused);
+        if unused.count > 0 {
+            self.database.take_back(source, unused).await;
+        }
+        // Others may have drawn since an earlier try, and repeating the step would hand out their values again.
+        let (advances, advance) = (&mut self.drawn.advances, (source.storage, value));
+        if let Some(skipped) = advances.values[advances.used..].iter().position(|earlier| *earlier == advance)
+        {
+            advances.used += skipped + 1;
+            return Ok(true);
+        }
+        self.drawn.memory.grow(2 * VALUE_BYTES)?;
+        let has_advanced = self.database.advance(source, value).await?;
+        if has_advanced {
+            advances.values.insert(advances.used, advance);
+            advances.used += 1;
+            // What earlier tries have drawn from here on lies before the new position.
+            self.drawn.values.entry(source.storage).and_modify(|tape| tape.values.truncate(tape.used));
+        }
+        Ok(has_advanced)
+    }
+
     /// Returns the last value that a sequence has handed out or reserved, if any.
     pub async fn last_value(&mut self, sequence: Oid) -> Result<Option<i64>> {
         let sequence = self.catalog().sequence(sequence)?.clone();
-        if self.is_new(&sequence) {
-            return Ok(self.this.new_sequences.get(&(sequence.id, sequence.storage)).copied());
+        match self.source(&sequence) {
+            Some(source) => self.database.last_value(source).await,
+            None => Ok(self.this.new_sequences.get(&(sequence.id, sequence.storage)).copied()),
         }
-        self.database.last_value(&sequence).await
     }
 
-    fn is_new(&self, sequence: &Sequence) -> bool {
-        !self.this.base.sequence(sequence.id).is_ok_and(|committed| committed.storage == sequence.storage)
+    /// Returns where the values of a sequence come from, unless this transaction has created or restarted it.
+    fn source(&self, sequence: &Sequence) -> Option<Source> {
+        let committed = self.this.base.sequence(sequence.id).ok()?;
+        (committed.storage == sequence.storage).then(|| Source::new(sequence, committed))
     }
 
     pub(super) fn store_new_sequences(&mut self) -> Result<()> {

@@ -28,6 +28,14 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// Returns the rows that consist of one integer.
+    pub fn numbers(&self) -> Vec<i64> {
+        match self {
+            Self::Done(lines) => lines.iter().filter_map(|line| line.parse().ok()).collect(),
+            Self::Failed(_) => Vec::new(),
+        }
+    }
+
     /// Returns whether it is an error that a serial execution without faults would not give.
     pub fn is_fault(&self) -> bool {
         matches!(self, Self::Failed(state) if ["08007", "40001", "54000", "57014", "58000"].contains(&&**state))

@@ -68,6 +68,13 @@ impl Data {
         Outcome::Applied(self.latest)
     }
 
+    /// Forgets the writes after a timestamp, except for those of some keys.
+    pub fn roll_back(&mut self, timestamp: u64, is_spared: impl Fn(&[u8]) -> bool) {
+        for (_, versions) in self.versions.iter_mut().filter(|(key, _)| !is_spared(key)) {
+            versions.retain(|(written, _)| *written <= timestamp);
+        }
+    }
+
     fn holds(&self, condition: &Condition) -> bool {
         match condition {
             Condition::Exists(key) => self.get(key, self.latest).value.is_some(),

@@ -2,18 +2,20 @@
 //!
 //! Gateways pause and die between any two calls, statements are cancelled, writes have unknown outcomes, snapshots get
 //! too old, and the schema changes meanwhile. What the clients saw must match a serial execution that respects real
-//! time, and the indexes and views their tables.
+//! time, and the indexes and views their tables. The values of a sequence must rise in real time.
 
 mod bug;
 mod client;
 mod clock;
 mod data;
 mod reads;
+mod recovery;
 #[cfg(test)]
 mod schedules;
 mod serial;
 mod store;
 mod stored;
+mod tickets;
 mod workload;
 
 use std::cell::{Cell, RefCell};
@@ -34,6 +36,7 @@ use client::{Answer, Client, start_gateway};
 pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;
+use tickets::Draw;
 pub use workload::seeds_for;
 
 const GATEWAYS: usize = 3;
@@ -99,6 +102,7 @@ struct Run {
     seed: u64,
     cluster: Cluster,
     history: RefCell<Vec<Observed>>,
+    draws: RefCell<Vec<Draw>>,
     /// The number of gateways that were started.
     started: Cell<u64>,
     deaths: Cell<usize>,
@@ -108,12 +112,12 @@ struct Run {
 pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String> {
     let run = catch_unwind(|| {
         let _planted = bug.map(Bug::plant);
-        let (history, started, deaths) = Default::default();
-        let run = Run { seed, cluster: Cluster::new(seed), history, started, deaths };
+        let (history, draws, started, deaths) = Default::default();
+        let run = Run { seed, cluster: Cluster::new(seed), history, draws, started, deaths };
         run.cluster.clock.run(run.all());
-        run
+        if workload::is_about_counters(seed) { recovery::run(seed).map(|()| run) } else { Ok(run) }
     });
-    let Run { cluster, history, deaths, .. } = run.map_err(|_| "the run has panicked")?;
+    let Run { cluster, history, draws, deaths, .. } = run.map_err(|_| "the run has panicked")??;
     let (history, state) = (history.into_inner(), cluster.state());
     let ending_in = |state: &str| {
         history
@@ -136,6 +140,7 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
 
     stored::check_indexes(&state.data, commits.iter().map(|(_, timestamp)| *timestamp))?;
     stored::check_tidy(&state.data)?;
+    tickets::check(&draws.into_inner())?;
     serial::check(&history, &commits)
 }
 
@@ -150,6 +155,7 @@ impl Run {
             let state = &mut *self.cluster.state();
             state.limits.operations = state.random.random_range(6..12);
             state.limits.silence = SILENCE;
+            state.limits.solo_rounds = state.random.random_range(0..3);
             (state.has_faults, state.is_split) = (true, state.random.random());
             state.abandons_changes = workload::abandons_changes(self.seed);
         }
@@ -208,7 +214,13 @@ impl Run {
         let observed = Observed { statements: statements.clone(), answers: Vec::new(), began, ended: began };
         self.history.borrow_mut().push(observed);
         for statement in &statements {
+            let sent = self.cluster.clock.now();
             let answer = client.run(statement, Some(position)).await;
+            if statement.starts_with(workload::TICKET) {
+                self.draws
+                    .borrow_mut()
+                    .push(Draw { values: answer.numbers(), time: sent..self.cluster.clock.now() });
+            }
             let is_fault = answer.is_fault();
             self.history.borrow_mut()[position].answers.push(answer);
             self.history.borrow_mut()[position].ended = latest();

@@ -46,6 +46,10 @@ impl Store for Counting {
         self.link.limits()
     }
 
+    fn cluster(&self) -> BoxFuture<'_, Result<String>> {
+        self.link.cluster()
+    }
+
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
         self.count(&key);
         self.link.get(key, at)

@@ -192,3 +192,43 @@ fn upsert_notices_what_its_own_subquery_writes() {
         assert_eq!(rows(&mut a, "SELECT * FROM t ORDER BY id").await, ["1|7", "2|0"]);
     });
 }
+
+#[test]
+fn spare_values_save_writes_and_are_returned() {
+    with_two_gateways(async |cluster, mut a, mut b| {
+        rows(&mut a, "CREATE SEQUENCE s").await;
+        for value in 1..=200 {
+            let before = cluster.state().data.latest;
+            assert_eq!(rows(&mut a, "SELECT nextval('s')").await, [value.to_string()]);
+            assert!(!(140..160).contains(&value) || cluster.state().data.latest == before);
+        }
+        cluster.clock.sleep(Duration::from_secs(3)).await;
+        assert_eq!(rows(&mut b, "SELECT nextval('s')").await, ["201"]);
+    });
+}
+
+#[test]
+fn setval_to_the_last_spare_value_discards_the_others() {
+    with_two_gateways(async |cluster, mut a, mut b| {
+        cluster.state().limits.solo_rounds = 0;
+        rows(&mut a, "CREATE SEQUENCE s").await;
+        assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["1"]);
+        rows(&mut b, "SELECT setval('s', 33)").await;
+        assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["34"]);
+    });
+}
+
+#[test]
+fn sequence_goes_on_after_the_block_of_an_older_gateway() {
+    with_two_gateways(async |cluster, mut a, _| {
+        cluster.state().limits.solo_rounds = 0;
+        rows(&mut a, "CREATE SEQUENCE s").await;
+        let key = keys::sequence(rows(&mut a, "SELECT 's'::regclass::oid").await[0].parse().unwrap());
+        assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["1"]);
+        // Version 0.2.0 adds the size of its block to what it finds.
+        let changes = vec![(key, Some((33_i64 + 32).to_be_bytes().to_vec().into()))];
+        cluster.state().data.write(&sql_txn::Write { changes, ..Default::default() });
+        cluster.clock.sleep(Duration::from_secs(3)).await;
+        assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["66"]);
+    });
+}

@@ -40,20 +40,12 @@ impl Observed {
     }
 
     fn is_serial(&self) -> bool {
-        ![TICKET, TEMPORARY].contains(&&*self.statements[0])
+        !self.statements.iter().any(|statement| statement == TEMPORARY || statement.starts_with(TICKET))
     }
 }
 
 /// Checks a history. `commits` are positions in it, with their timestamps.
 pub fn check(history: &[Observed], commits: &[(usize, u64)]) -> Result<(), String> {
-    let mut tickets = BTreeSet::new();
-    for observed in history.iter().filter(|observed| observed.statements == [TICKET]) {
-        if let [Answer::Done(lines)] = &observed.answers[..]
-            && !tickets.insert(&lines[0])
-        {
-            return Err(format!("nextval has returned {} twice", lines[0]));
-        }
-    }
     if let Some(refused) = history.iter().find(|it| it.answers.contains(&Answer::Failed("0A000".into()))) {
         return Err(format!("a statement is not supported: {refused:?}"));
     }

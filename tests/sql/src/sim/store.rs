@@ -26,6 +26,8 @@ pub struct Cluster {
 
 pub struct State {
     pub random: StdRng,
+    /// The id of the cluster.
+    pub id: u64,
     pub data: Data,
     pub limits: Limits,
     /// Whether calls are slow, fail, and end pages early.
@@ -99,6 +101,7 @@ impl Cluster {
     pub fn new(seed: u64) -> Self {
         let state = State {
             random: StdRng::seed_from_u64(seed),
+            id: 1,
             data: Data::default(),
             limits: Limits::default(),
             has_faults: false,
@@ -209,6 +212,10 @@ impl Link {
 impl Store for Link {
     fn limits(&self) -> Limits {
         self.cluster.state().limits
+    }
+
+    fn cluster(&self) -> BoxFuture<'_, Result<String>> {
+        Box::pin(self.read(None, |state, _| state.id.to_string()))
     }
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {

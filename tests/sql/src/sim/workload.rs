@@ -37,7 +37,8 @@ pub const CONTENTS: &[&str] = &[
     "CALL kv_check()",
 ];
 
-/// Its values must all differ. They depend on the gateway, so the serial execution leaves it out.
+/// How the statements begin that draw from a sequence. That is no part of a transaction, so the serial execution leaves
+/// them out.
 pub const TICKET: &str = "SELECT nextval('tickets')";
 /// It concerns only its session, so the serial execution leaves it out.
 pub const TEMPORARY: &str = "CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT 1";
@@ -224,6 +225,16 @@ const LOADS: &[&str] = &[
     "SELECT * FROM cards ORDER BY id",
 ];
 
+/// Statements that draw one value, as many as they expect, or fewer than they have taken.
+const TICKETS: &[&str] = &[
+    TICKET,
+    TICKET,
+    TICKET,
+    "SELECT nextval('tickets') FROM (VALUES (1), (2), (3)) v",
+    "SELECT nextval('tickets') FROM generate_series(0, $a + $b)",
+    "BEGIN; SELECT nextval('tickets') FROM generate_series(0, $a); SELECT nextval('tickets'); COMMIT",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
 const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS],
@@ -238,6 +249,7 @@ const MIXES: &[&[&[&str]]] = &[
     &[VIEWS, ITEMS],
     &[GROUPS],
     &[LOADS],
+    &[TICKETS],
     &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE, VIEWS, LOADS],
 ];
 
@@ -253,6 +265,19 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Exec(Exec::StatementSeesItsOwnWrites) => Some(TRANSFERS),
         Bug::Txn(Txn::SlotIsWrittenBlindly) => Some(GROUPS),
         Bug::Txn(Txn::LoadReplacesRows) => Some(LOADS),
+        Bug::Txn(
+            Txn::SequenceIsWrittenBlindly
+            | Txn::OvertakenSparesAreUsed
+            | Txn::LatecomerGetsSpare
+            | Txn::SparesAreReturnedBlindly
+            | Txn::OvertakenRunIsTakenBack
+            | Txn::StatementUsesOldValues
+            | Txn::BlockIsTakenBlindly
+            | Txn::NewClusterIsNotNoticed
+            | Txn::ImportIsNotNoticed
+            | Txn::RepairIgnoresRows
+            | Txn::RepairHasNoMargin,
+        ) => Some(TICKETS),
         Bug::Txn(Txn::ParentIsNotTested) => Some(INSERTS),
         Bug::Schema(Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent) => Some(VIEWS),
         Bug::Schema(Schema::BuildIgnoresViolation) => Some(VALIDATIONS),
@@ -265,6 +290,11 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
 /// Returns whether the barrier of a run is mostly ahead, so that transactions depend on the version key.
 pub fn abandons_changes(seed: u64) -> bool {
     seed.is_multiple_of(3)
+}
+
+/// Returns whether a run is about counters.
+pub fn is_about_counters(seed: u64) -> bool {
+    mix(seed)[0] == TICKETS
 }
 
 fn mix(seed: u64) -> &'static [&'static [&'static str]] {

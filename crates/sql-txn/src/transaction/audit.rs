@@ -1,0 +1,35 @@
+//! Compares the counters and the catalog with the stored data, for `kv_check` and `kv_repair`.
+
+use sql_types::{Oid, Result};
+
+use super::Transaction;
+use crate::Findings;
+use crate::database::Survey;
+
+impl Transaction {
+    /// Looks at the committed rows of some tables. With `all_keys`, it also looks for keys that belong to no table.
+    pub async fn audit(&mut self, tables: &[Oid], all_keys: bool) -> Result<Findings> {
+        let survey = self.survey(Some(tables), all_keys).await?;
+        self.database.findings(&survey).await
+    }
+
+    /// Mends what an audit of everything finds, and returns that. This is no part of the transaction.
+    pub async fn repair(&mut self) -> Result<Findings> {
+        self.database.secure_counters().await?;
+        let survey = self.survey(None, true).await?;
+        let findings = self.database.findings(&survey).await?;
+        self.database.mend_and_discard(&survey).await.map(|()| findings)
+    }
+
+    async fn survey(&mut self, tables: Option<&[Oid]>, all_keys: bool) -> Result<Survey> {
+        let snapshot = self.snapshot().await?;
+        // A large commit writes its rows before it publishes their descriptors.
+        let at = self.this.base.lock().map_or(snapshot, |lock| lock.timestamp);
+        let (_hold, mut survey) =
+            (self.database.hold(at), Survey::new(&self.database, self.this.base.clone(), Some(at)));
+        if all_keys {
+            survey.read_keys().await?;
+        }
+        survey.read_tables(tables, true).await.map(|()| survey)
+    }
+}
