@@ -30,8 +30,9 @@ pub async fn check_tables(
     }
     tables.iter().try_for_each(|id| change.readable(*id))?;
     let Findings { damage, sequences } = change.transaction.audit(&tables, is_all).await?;
-    warnings.extend(sequences.into_iter().map(|message| {
-        Notice::new(Severity::Warning, SqlState::WARNING, message).with_hint("Move it forward with setval.")
+    warnings.extend(sequences.into_iter().map(|message| Notice {
+        hint: Some("Move it forward with setval.".to_owned()),
+        ..Notice::new(Severity::Warning, SqlState::WARNING, message)
     }));
     if !damage.is_empty() {
         return Err(error!(DATA_CORRUPTED, "{}", damage.join("; ")).with_hint(

@@ -194,7 +194,7 @@ impl Database {
     }
 
     fn spares_for(&self, state: &State) -> i64 {
-        let is_alone = state.solo_rounds >= self.limits().solo_rounds.into();
+        let is_alone = state.solo_rounds >= i64::from(self.limits().solo_rounds);
         if is_alone { (state.solo_rounds / 4).clamp(SPARES.0, SPARES.1) } else { 0 }
     }
 

@@ -72,9 +72,9 @@ async fn scenario(cluster: &Cluster, loss: Loss) -> Result<(), String> {
 
     // Gateways repair the counters side by side, and die at it.
     cluster.state().has_faults = true;
-    let attempts = cluster.state().random.random_range(0..4);
+    let attempts: u64 = cluster.state().random.random_range(0..4);
     for attempt in 0..attempts {
-        let databases = [10, 20].map(|id| start_gateway(cluster, id + attempt).0);
+        let databases = [10_u64, 20].map(|id| start_gateway(cluster, id + attempt).0);
         let repairs = join_all(databases.iter().map(|database| database.secure_counters()));
         select(pin!(repairs), pin!(cluster.clock.sleep(cluster.up_to(200)))).await;
     }

@@ -22,7 +22,8 @@ impl Database {
         self.raise(keys::IDS.into(), IDS, survey.highest_id, margin).await?;
         self.raise(keys::ROW_IDS.into(), ROW_IDS, survey.highest_row_id, margin).await?;
         let mut descriptors = Vec::new();
-        for object in survey.catalog.objects() {
+        let objects = Vec::from_iter(survey.catalog.objects());
+        for object in objects {
             match object {
                 Object::Sequence(sequence) if !sequence.cycle => {
                     let usage = survey.sequences.get(&sequence.id);
@@ -101,8 +102,9 @@ impl Database {
         self.mend(survey, None).await?;
         self.discard_blocks().await;
         for orphans in survey.orphans.chunks(self.limits().operations) {
-            let job =
-                |&(table, storage)| (keys::job(&keys::storage_prefix(table, storage)), Some(Bytes::new()));
+            let job = |&(table, storage): &(Oid, Oid)| {
+                (keys::job(&keys::storage_prefix(table, storage)), Some(Bytes::new()))
+            };
             self.store()
                 .commit(Write { changes: orphans.iter().map(job).collect(), ..Write::default() })
                 .await?;

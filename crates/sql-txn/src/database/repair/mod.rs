@@ -83,7 +83,7 @@ impl Database {
                 _ => {
                     // Version 0.2.0 kept no record. Its barrier reached each version first, but starts anew in a new cluster.
                     let has_moved = record.is_some() || begun.moment.barrier < version;
-                    let value = Bytes::from([&[has_moved.into()], cluster.as_bytes()].concat());
+                    let value = Bytes::from([&[u8::from(has_moved)], cluster.as_bytes()].concat());
                     let changes = vec![(keys::REPAIR.into(), Some(value)), (keys::REPAIRED.into(), None)];
                     (Condition::Unchanged(Span::key(keys::REPAIR.into()), begun.moment.timestamp), changes)
                 }

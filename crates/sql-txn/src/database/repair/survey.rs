@@ -127,7 +127,8 @@ impl Survey {
                 owned.entry(owner).or_default().push(sequence.id);
             }
         }
-        for object in catalog.objects() {
+        let objects = Vec::from_iter(catalog.objects());
+        for object in objects {
             if let Object::Table(table) = object
                 && only.is_none_or(|only| only.contains(&table.id))
             {
