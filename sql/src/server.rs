@@ -142,8 +142,13 @@ impl Service {
         let maintained = database.clone();
         chores.spawn(async move { maintained.maintain().await });
         // An empty database stays empty, so that an import can fill it.
-        if database.latest_catalog().version() > 0 {
-            secure_counters(&database).await;
+        if database.latest_catalog().version() > 0 && !secure_counters(&database).await {
+            let database = database.clone();
+            chores.spawn(async move {
+                while !secure_counters(&database).await {
+                    sleep(SWEEP_PERIOD).await;
+                }
+            });
         }
         // After an import, the tables of a large commit can no longer be read as they were before it.
         database.await_large_commit().await.map_err(Failure::Catalog)?;
@@ -169,8 +174,8 @@ impl Service {
 }
 
 /// Repairs the counters before clients come, if the data is new to the cluster. A failure must not keep the gateway from
-/// starting, because it may be needed to free disk space. The first statement that needs a counter then tries again.
-async fn secure_counters(database: &Database) {
+/// starting, because it may be needed to free disk space. Returns whether it has succeeded.
+async fn secure_counters(database: &Database) -> bool {
     let mut securing = std::pin::pin!(database.secure_counters());
     let result = loop {
         match timeout(SWEEP_PERIOD, &mut securing).await {
@@ -180,12 +185,13 @@ async fn secure_counters(database: &Database) {
             }
         }
     };
-    if let Err(error) = result {
+    if let Err(error) = &result {
         tracing::warn!(
             "cannot compare the counters of ids and sequences with the stored rows yet: {}",
             error.message
         );
     }
+    result.is_ok()
 }
 
 /// Starts a task for each client. It never returns.

@@ -6,7 +6,7 @@ use sql_tests::Connection;
 use crate::commits::{state, two_gateways};
 
 /// Runs statements on two connections in turn, and returns all their rows.
-async fn in_turn(mut connections: [&mut Connection; 2], statements: &[&str]) -> String {
+async fn in_turn(connections: [&mut Connection; 2], statements: &[&str]) -> String {
     let mut rows = Vec::new();
     for (turn, statement) in statements.iter().enumerate() {
         rows.extend(connections[turn % 2].rows(statement).await);
@@ -54,7 +54,8 @@ async fn changes_of_a_sequence_count_on_the_other_gateway() {
         ("SELECT setval('s', 5)", "5 6 7"),
         ("SELECT setval('s', 50, false)", "50 50 51"),
         ("BEGIN; SELECT setval('s', 60); ROLLBACK", "60 61 62"),
-        ("ALTER SEQUENCE s INCREMENT 10", "72 82"),
+        ("BEGIN; SELECT setval('s', 70, false); ROLLBACK", "70 70 71"),
+        ("ALTER SEQUENCE s INCREMENT 10", "81 91"),
         ("ALTER SEQUENCE s RESTART 3", "3 13"),
         ("TRUNCATE t RESTART IDENTITY", "1 11"),
     ] {

@@ -23,6 +23,8 @@ pub(super) async fn watch(database: &Database) {
 
 async fn settle(database: &Database, (version, barrier): (u64, u64)) -> Result<()> {
     if barrier < version {
+        // The low barrier may be the only sign that the data has moved.
+        database.secure_counters().await?;
         database.catalogs().raise_barrier(version).await?;
     } else if barrier > version {
         let (conditions, changes) = (vec![version_is(version)], vec![version_value(barrier)]);

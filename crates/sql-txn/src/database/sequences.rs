@@ -198,18 +198,26 @@ impl Database {
         if is_alone { (state.solo_rounds / 4).clamp(SPARES.0, SPARES.1) } else { 0 }
     }
 
-    /// Moves a sequence forward to `value`, at once. Returns false, and does nothing, if it is already further.
-    pub(crate) async fn advance(&self, source: Source, value: i64) -> Result<bool> {
+    /// Moves a sequence forward at once, as `setval` does. Returns false, and does nothing, if that is no step forward.
+    pub(crate) async fn advance(&self, source: Source, value: i64, is_called: bool) -> Result<bool> {
         self.secure_counters().await?;
         let (counter, series) = (self.counter(source), source.series);
+        let Some(target) = (if is_called { Some(value) } else { value.checked_sub(series.increment) }) else {
+            return Ok(false);
+        };
         let state = &mut *counter.between_rounds().await;
         for tries in 0..TRIES {
             let (read, version) = self.read_counter(source).await?;
-            if series.is_beyond(state.position(&read)?.unwrap_or(series.first), value) {
-                // Others may have drawn since an earlier try, whose write may also have been applied.
-                return Ok(tries > 0);
+            let last = state.position(&read)?;
+            let position = last.unwrap_or(series.first);
+            let is_further = series.is_beyond(position, target);
+            // A sequence that has not begun gets another first value, which stays if its increment is altered.
+            if tries == 0 && (is_further || last.is_none() && !is_called) {
+                return Ok(false);
             }
-            if self.write_counter(state, source, value, &read, version).await?.is_some() {
+            // Others may have passed the target since the first try. The write still discards their spare values.
+            let stored = if is_further { position } else { target };
+            if self.write_counter(state, source, stored, &read, version).await?.is_some() {
                 return Ok(true);
             }
         }

@@ -236,7 +236,7 @@ impl Transaction {
         }
         lock(&cached.0).remove(&id);
         if let Some(source) = self.source(&sequence) {
-            if is_called && Box::pin(self.advance(source, value)).await? {
+            if Box::pin(self.advance(source, value, is_called)).await? {
                 return Ok(());
             }
             self.delete(keys::sequence(sequence.storage))?;
@@ -248,8 +248,8 @@ impl Transaction {
         self.put_object(Object::Sequence(Arc::new(sequence)))
     }
 
-    /// Moves a sequence forward to a value. Returns false if that would be a step back.
-    async fn advance(&mut self, source: Source, value: i64) -> Result<bool> {
+    /// Moves a sequence forward to a value. Returns false if that is no step forward.
+    async fn advance(&mut self, source: Source, value: i64, is_called: bool) -> Result<bool> {
         // Nothing undoes it, so the privileges must be the present ones.
         self.confirm().await?;
         let unused = take(&mut self.drawn.stock(source).unused);
@@ -264,7 +264,7 @@ impl Transaction {
             return Ok(true);
         }
         self.drawn.memory.grow(2 * VALUE_BYTES)?;
-        let has_advanced = self.database.advance(source, value).await?;
+        let has_advanced = self.database.advance(source, value, is_called).await?;
         if has_advanced {
             advances.values.insert(advances.used, advance);
             advances.used += 1;

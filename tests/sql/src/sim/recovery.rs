@@ -61,7 +61,8 @@ async fn scenario(cluster: &Cluster, loss: Loss) -> Result<(), String> {
     }
     expect(&mut client, "SELECT count(*) FROM plain", 3).await?;
 
-    let (kept, mut client) = (cluster.state().data.latest, connect(4));
+    let kept = cluster.state().data.latest;
+    let mut client = connect(4);
     for _ in 0..2 {
         drawn.extend(draw(&mut client).await?);
     }

@@ -31,10 +31,11 @@ impl Margin {
         written.is_none_or(|written| written < self.began)
     }
 
-    /// Returns the position of a counter after its jump.
-    pub fn after(self, series: Series, last: Option<i64>) -> Option<i64> {
-        let rooms = LIMITS.map(|limit| series.values_until(last, limit * series.increment.signum()));
-        let least = rooms.into_iter().filter(|room| *room > 0).fold(series.left(last), i64::min) / SHARE;
+    /// Returns the position of a counter after its jump, which also stays short of those `limits` that lie ahead.
+    pub fn after(self, series: Series, last: Option<i64>, limits: &[i64]) -> Option<i64> {
+        let usual = LIMITS.map(|limit| limit * series.increment.signum());
+        let rooms = usual.iter().chain(limits).map(|limit| series.values_until(last, *limit));
+        let least = rooms.filter(|room| *room > 0).fold(series.left(last), i64::min) / SHARE;
         series.skip(last, least + self.salt.rem_euclid(least + 1))
     }
 
@@ -52,7 +53,7 @@ mod tests {
     fn jumps_are_wide_but_exhaust_nothing() {
         let down = Series { first: -1, increment: -1, min: i64::MIN, max: -1, cycle: false };
         for began in 0..100 {
-            let after = |series, last| Margin::new("cluster", began).after(series, last);
+            let after = |series, last| Margin::new("cluster", began).after(series, last, &[]);
             for max in [i32::MAX.into(), i64::MAX] {
                 assert!((8_000_000..17_000_000).contains(&after(Series::counting(1, max), Some(5)).unwrap()));
             }
@@ -61,6 +62,11 @@ mod tests {
                 (1 << 44..1 << 47).contains(&after(Series::counting(1, i64::MAX), Some(1 << 32)).unwrap())
             );
             assert_eq!(after(Series::counting(1, 30), None), None);
+            // The sequence is also the default of a smallint column.
+            let narrow = |last| {
+                Margin::new("cluster", began).after(Series::counting(1, i64::MAX), Some(last), &[32767])
+            };
+            assert!(narrow(1) < Some(300) && narrow(100_000) > Some(8_000_000));
         }
         assert_eq!([3, 1590, 1601].map(Margin::next_column), [35, 1591, 1601]);
     }

@@ -19,17 +19,24 @@ impl Database {
     /// Moves all counters past the survey's values, and then by a margin if there is one.
     pub(super) async fn mend(&self, survey: &Survey, margin: Option<Margin>) -> Result<()> {
         let margin = margin.filter(|_| !planted(Canary::RepairHasNoMargin));
-        self.raise(keys::IDS.into(), IDS, survey.highest_id, margin).await?;
-        self.raise(keys::ROW_IDS.into(), ROW_IDS, survey.highest_row_id, margin).await?;
+        self.raise(keys::IDS.into(), IDS, survey.highest_id, &[], margin).await?;
+        self.raise(keys::ROW_IDS.into(), ROW_IDS, survey.highest_row_id, &[], margin).await?;
         let mut descriptors = Vec::new();
         let objects = Vec::from_iter(survey.catalog.objects());
         for object in objects {
             match object {
                 Object::Sequence(sequence) if !sequence.cycle => {
                     let usage = survey.sequences.get(&sequence.id);
-                    let series = usage.map_or(Series::of(sequence), |usage| usage.series);
+                    let limits = usage.map_or(&[][..], |usage| &usage.limits[..]);
                     let furthest = usage.and_then(|usage| usage.furthest);
-                    self.raise(keys::sequence(sequence.storage), series, furthest, margin).await?;
+                    self.raise(
+                        keys::sequence(sequence.storage),
+                        Series::of(sequence),
+                        furthest,
+                        limits,
+                        margin,
+                    )
+                    .await?;
                 }
                 Object::Table(table) if margin.is_some() || survey.columns.contains_key(&table.id) => {
                     descriptors.push(table.id);
@@ -40,7 +47,7 @@ impl Database {
         }
         let (mut rest, mut tries) = (&descriptors[..], 0);
         while !rest.is_empty() {
-            match self.mend_descriptors(rest, survey, margin).await {
+            match self.mend_descriptors(rest, survey, margin.is_some()).await {
                 Ok(count) => (rest, tries) = (&rest[count..], 0),
                 Err(error) if tries < TRIES && is_repeatable(error.state) => tries += 1,
                 Err(error) => return Err(error),
@@ -54,6 +61,7 @@ impl Database {
         key: Bytes,
         series: Series,
         found: Option<i64>,
+        limits: &[i64],
         margin: Option<Margin>,
     ) -> Result<()> {
         if found.is_none() && margin.is_none() {
@@ -64,7 +72,7 @@ impl Database {
             let stored = number_in(&read)?;
             let mut last = found.map_or(stored, |found| series.pass(stored, found));
             if let Some(margin) = margin.filter(|margin| margin.is_due(read.written)) {
-                last = margin.after(series, last);
+                last = margin.after(series, last, limits);
             }
             if last == stored {
                 return Ok(());
@@ -77,8 +85,9 @@ impl Database {
         Err(conflict())
     }
 
-    /// Mends as many of these tables and enums as fit into one write, and returns their number.
-    async fn mend_descriptors(&self, ids: &[Oid], survey: &Survey, margin: Option<Margin>) -> Result<usize> {
+    /// Mends as many of these tables and enums as fit into one write, and returns their number. Any schema change may
+    /// have written a descriptor since the repair began, so a table jumps each time.
+    async fn mend_descriptors(&self, ids: &[Oid], survey: &Survey, jumps: bool) -> Result<usize> {
         self.await_other_large_commit().await?;
         let (limits, mut transaction) = (self.limits(), self.begin(&Budget::new(MEMORY)));
         transaction.confirm().await?;
@@ -86,8 +95,6 @@ impl Database {
         while let Some(&id) =
             ids.get(count).filter(|_| count < (limits.operations / 2).max(1) && bytes < limits.value_bytes)
         {
-            let written = self.written(keys::descriptor(id)).await?;
-            let jumps = margin.is_some_and(|margin| margin.is_due(written));
             if let Some(object) = mended(transaction.catalog(), id, survey, jumps) {
                 bytes += object.encode()?.len();
                 transaction.put_object(object)?;

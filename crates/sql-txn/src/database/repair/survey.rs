@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, Column, ColumnDefault, ColumnId, Object, Sequence, Table, keys};
@@ -13,9 +14,12 @@ use crate::{Page, Span};
 
 /// A survey looks for the first half of the values that a sequence has left: at least and at most this many. A value that
 /// lies further was probably chosen by hand, and passing it could use up the sequence.
-const REACH: (i64, i64) = (10_000, 1_000_000_000);
+const REACH: (i64, i64) = (100, 100_000_000);
 /// The most unknown labels of one enum that a survey collects.
 const MAX_LABELS: usize = 1000;
+/// How often a page is asked for, and the pause in between.
+const PAGE_TRIES: u32 = 4;
+const PAUSE: Duration = Duration::from_millis(200);
 
 /// The ids of the sequences that columns own, by the ids of the table and of the column.
 type Owned = BTreeMap<(Oid, ColumnId), Vec<Oid>>;
@@ -40,8 +44,9 @@ pub(crate) struct Survey {
 
 /// A sequence, compared with the columns that it fills.
 pub(super) struct Usage {
-    /// Its series, within the limits of those columns.
-    pub series: Series,
+    series: Series,
+    /// The limits of the types of those columns, in the direction in which it moves.
+    pub limits: Vec<i64>,
     /// The first and the last value within [`REACH`], unless it has ended.
     ahead: Option<(i64, i64)>,
     /// The furthest of these that a row has.
@@ -186,12 +191,10 @@ impl Survey {
             let series = Series::of(sequence);
             let reach = (series.left(last) / 2).clamp(REACH.0, REACH.1);
             let ahead = series.run_after(last, reach).map(|run| (run.first, run.last()));
-            self.sequences.insert(sequence.id, Usage { series, ahead, furthest: None });
+            self.sequences.insert(sequence.id, Usage { series, limits: Vec::new(), ahead, furthest: None });
         }
-        if let Some((Usage { series, .. }, (min, max))) =
-            self.sequences.get_mut(&sequence.id).zip(Sequence::bounds(ty))
-        {
-            (series.min, series.max) = (series.min.max(min), series.max.min(max));
+        if let Some((usage, (min, max))) = self.sequences.get_mut(&sequence.id).zip(Sequence::bounds(ty)) {
+            usage.limits.push(Series { min, max, ..usage.series }.bound());
         }
         Ok(())
     }
@@ -241,7 +244,15 @@ impl Survey {
     }
 
     async fn page(&self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
-        Ok(self.database.store().scan(span, reverse, limit, self.at).await?.0)
+        let (store, mut tries) = (self.database.store(), 1);
+        loop {
+            match store.scan(span.clone(), reverse, limit, self.at).await {
+                // An election must not undo the work of many minutes.
+                Err(error) if tries < PAGE_TRIES && !error.state.is_conflict() => store.sleep(PAUSE).await,
+                result => return Ok(result?.0),
+            }
+            tries += 1;
+        }
     }
 
     /// Returns the first key of a span with its value, or the last.
