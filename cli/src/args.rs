@@ -237,6 +237,10 @@ pub enum Command {
         key: String,
     },
     /// Delete a range of keys
+    #[command(
+        after_help = "The tables and roles of SQL stay, also with --all, unless the range starts at one of their keys. \
+        To delete them all, run `kvctl --hex del-range --paged --prefix ff73716c2f`."
+    )]
     DelRange(DelRange),
     /// List keys in order
     Scan(Scan),
@@ -296,7 +300,8 @@ pub enum Command {
     /// Import an export into an empty cluster
     #[command(
         after_help = "All checksums are verified before the first write. An interrupted import cannot be \
-        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again. TTLs begin anew.\n\n\
+        resumed: delete what it wrote with `kvctl del-range --all --paged`, and any SQL tables with \
+        `kvctl --hex del-range --paged --prefix ff73716c2f`, then import again. TTLs begin anew.\n\n\
         With --etcd, only the etcd keyspace must be empty. It serves nothing until the import is complete, so repeat \
         one that was interrupted."
     )]

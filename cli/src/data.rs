@@ -1,5 +1,6 @@
 //! Commands that read and write keys.
 
+use std::collections::VecDeque;
 use std::io::Read;
 use std::path::Path;
 use std::process::ExitCode;
@@ -233,10 +234,11 @@ pub async fn delete_range(
 /// Deletes a range page by page. Each page is read in its current state, because a snapshot from the time of the first
 /// page would be too old after ten minutes.
 async fn delete_pages(client: &Client, scan: client::Scan) -> Result<u64, Failure> {
-    let mut rest = Some(scan.keys_only());
+    // The nodes would take a page that starts at a key of SQL for a request to delete those keys.
+    let mut rest = VecDeque::from_iter(writable_scans(&scan));
     let (mut deleted, mut limit) = (0, 0);
-    while let Some(scan) = &rest {
-        let removed = delete_page(client, scan, &mut limit).await.map_err(|error| match deleted {
+    while let Some(scan) = rest.pop_front() {
+        let removed = delete_page(client, &scan, &mut limit).await.map_err(|error| match deleted {
             0 => Failure::Call(error),
             _ => Failure::Unknown(format!(
                 "{error}; {deleted} keys were deleted: repeat the command to delete the others"
@@ -244,9 +246,17 @@ async fn delete_pages(client: &Client, scan: client::Scan) -> Result<u64, Failur
         });
         let (more, next) = removed?;
         deleted += more;
-        rest = next;
+        if let Some(next) = next {
+            rest.push_front(next);
+        }
     }
     Ok(deleted)
+}
+
+/// Returns scans of the keys in a range, without those of SQL unless the range starts at one.
+pub fn writable_scans(range: &client::Scan) -> impl Iterator<Item = client::Scan> + use<> {
+    let (start, end) = range.bounds();
+    proto::sql::writable_ranges(start, end).map(|(start, end)| client::Scan::range(start, end).keys_only())
 }
 
 /// Deletes one page, and returns the number of deleted keys and the rest of the range. At most `limit` keys are deleted

@@ -10,6 +10,8 @@
     reason = "the code is generated, and the protobuf files have the documentation"
 )]
 
+pub mod sql;
+
 /// Clients connect to at most this many members, in the order of their ids.
 pub const LINKED_MEMBERS: usize = 64;
 

@@ -11,7 +11,7 @@ use super::{RestoreArgs, state};
 use crate::args::Connection;
 use crate::backup::place::of_cluster;
 use crate::bytes::{parse, quoted};
-use crate::data::connect;
+use crate::data::{connect, writable_scans};
 use crate::failure::Failure;
 use crate::output::{Format, Object, progress, tell};
 use crate::transfer::DEADLINE;
@@ -24,10 +24,12 @@ impl Target for Running {
     }
 
     async fn is_empty(&self, prefix: Bytes) -> Result<bool, Error> {
-        let mut pages = self.0.pages(Scan::prefix(prefix).keys_only().limit(1));
-        while let Some(page) = pages.next().await.map_err(of_cluster)? {
-            if !page.rows.is_empty() {
-                return Ok(false);
+        for scan in writable_scans(&Scan::prefix(prefix)) {
+            let mut pages = self.0.pages(scan.limit(1));
+            while let Some(page) = pages.next().await.map_err(of_cluster)? {
+                if !page.rows.is_empty() {
+                    return Ok(false);
+                }
             }
         }
         Ok(true)
@@ -71,6 +73,10 @@ pub(super) async fn restore(
             "{failure}\nThe keys under {shown} may be incomplete: repeat the command to go on"
         ))
     })?;
+    let (start, end) = Scan::prefix(new_prefix.clone()).bounds();
+    if proto::sql::is_reached_by(&start, &end) {
+        tell("any SQL tables of the backup were left out: restore them with --hex --prefix ff73716c2f");
+    }
     if chain.etcd_revision() > 0 {
         tell("the etcd keyspace of the backup was left out: only a restore into empty nodes includes it");
     }

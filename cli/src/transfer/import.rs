@@ -23,6 +23,9 @@ const MAX_ROWS: usize = 500;
 const MAX_BYTES: usize = 256 << 10;
 /// The number of concurrent writes.
 const CONCURRENCY: usize = 8;
+/// How to undo an import.
+const UNDO: &str = "delete what it wrote with `kvctl del-range --all --paged`, and any SQL tables with \
+                    `kvctl --hex del-range --paged --prefix ff73716c2f`";
 
 pub async fn import(connection: &Connection, format: Format, folder: &Path) -> Result<ExitCode, Failure> {
     let manifest = Manifest::read(folder)?;
@@ -38,9 +41,9 @@ pub async fn import(connection: &Connection, format: Format, folder: &Path) -> R
     let mut pages = client.pages(Scan::all().keys_only().limit(1));
     while let Some(page) = pages.next().await? {
         if !page.rows.is_empty() {
-            let message = "the cluster is not empty: keys can only be imported into an empty one. After an \
-                           interrupted import, delete what it wrote with `kvctl del-range --all --paged`";
-            return Err(Failure::Usage(message.to_owned()));
+            return Err(Failure::Usage(format!(
+                "the cluster is not empty: keys can only be imported into an empty one. After an interrupted import, {UNDO}"
+            )));
         }
     }
     for ttl in ttls.into_iter().flatten() {
@@ -53,11 +56,9 @@ pub async fn import(connection: &Connection, format: Format, folder: &Path) -> R
         .await
         .map_err(|failure| match failure {
             Failure::Unknown(_) => failure,
-            _ => {
-                let advice = "some keys may have been imported: delete them with `kvctl del-range --all --paged`, \
-                              then import again";
-                Failure::Unknown(format!("{failure}; {advice}"))
-            }
+            _ => Failure::Unknown(format!(
+                "{failure}; some keys may have been imported: {UNDO}, then import again"
+            )),
         })?;
     progress.finish_and_clear();
     client.close().await;

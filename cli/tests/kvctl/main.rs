@@ -14,6 +14,7 @@ mod ranges;
 mod recover;
 mod regions;
 mod restore;
+mod sql_keys;
 mod tls;
 mod transfer;
 mod txn;

@@ -37,11 +37,14 @@ impl Changes {
 
     pub(super) fn clear(&mut self, start: Bytes, end: Bytes) {
         self.backwards |= !end.is_empty() && start > end;
-        for key in Vec::from_iter(self.within(&start, &end).map(|(key, _)| key.clone())) {
-            self.keys.remove(&key);
-            self.ttls.remove(&key);
+        // The node would leave out SQL's keys too, but not from a span that `to_write` has cut at one of them.
+        for (start, end) in proto::sql::writable_ranges(start, end) {
+            for key in Vec::from_iter(self.within(&start, &end).map(|(key, _)| key.clone())) {
+                self.keys.remove(&key);
+                self.ttls.remove(&key);
+            }
+            self.cleared.add(start, end);
         }
-        self.cleared.add(start, end);
     }
 
     /// Returns what a key has after these changes, or `None` if they do not affect it.

@@ -134,7 +134,7 @@ impl Transaction {
     }
 
     /// Deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that the range includes the
-    /// last key.
+    /// last key. It leaves out the keys of SQL, like [`Client::delete_range`].
     pub fn delete_range(&mut self, start: impl Into<Bytes>, end: impl Into<Bytes>) {
         self.changes.clear(start.into(), end.into());
     }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::Row;
+use proto::sql;
 
 use crate::canary::{Canary, planted};
 use crate::storage::Storage;
@@ -26,7 +27,7 @@ pub type Change = (Bytes, Option<Bytes>);
 pub trait Target {
     /// Returns the value of a key, and its version.
     async fn get(&self, key: Bytes) -> Result<Option<(Bytes, u64)>, Error>;
-    /// Returns whether no key has this prefix.
+    /// Returns whether no key has this prefix. The keys of SQL count only if the prefix is one of them.
     async fn is_empty(&self, prefix: Bytes) -> Result<bool, Error>;
     /// Makes changes atomically, and returns their version. Returns `None` unless `key` has `version`, which is 0 for a key
     /// without a value.
@@ -137,7 +138,7 @@ impl<'a, T: Target> Import<'a, T> {
                 // The first version of a key in a file is its newest.
                 let newest =
                     rows?.into_iter().filter(|row| last.replace(row.key.clone()).as_ref() != Some(&row.key));
-                self.write(newest.inspect(|_| changes += 1)).await?;
+                self.write(newest.filter_map(|row| self.change_for(row)).inspect(|_| changes += 1)).await?;
             }
             progress.file.clone_from(&piece.file.name);
             if !planted(Canary::DeadWorkerWrites) {
@@ -148,11 +149,16 @@ impl<'a, T: Target> Import<'a, T> {
         self.record(None).await.map(|()| changes)
     }
 
-    async fn write(&self, rows: impl Iterator<Item = Row>) -> Result<(), Error> {
-        let renamed =
-            |row: Row| (Bytes::from([&self.new_prefix, &row.key[self.prefix.len()..]].concat()), row.value);
+    /// Returns a row under its new key, unless that is the progress key, or a key of SQL that the new prefix does not name.
+    fn change_for(&self, row: Row) -> Option<Change> {
+        let key = Bytes::from([&self.new_prefix, &row.key[self.prefix.len()..]].concat());
+        let is_unnamed = key.starts_with(sql::PREFIX) && !self.new_prefix.starts_with(sql::PREFIX);
+        (key != self.progress_key && !is_unnamed).then_some((key, row.value))
+    }
+
+    async fn write(&self, rows: impl Iterator<Item = Change>) -> Result<(), Error> {
         let (mut changes, mut bytes) = (Vec::new(), 0);
-        for (key, value) in rows.map(renamed).filter(|(key, _)| *key != self.progress_key) {
+        for (key, value) in rows {
             let size = key.len() + value.as_ref().map_or(0, Bytes::len);
             if changes.len() == WRITE_KEYS || bytes + size > WRITE_BYTES && !changes.is_empty() {
                 self.fenced(std::mem::take(&mut changes)).await?;

@@ -17,6 +17,7 @@ use super::convert;
 use super::dispatch::Dispatch;
 use super::method::Method;
 use super::router::Destination;
+use super::sql_keys;
 use super::times::RequestTimes;
 use crate::errors;
 use crate::etcd::wire;
@@ -113,7 +114,7 @@ impl Executor {
         let then = move |result| {
             times.add(method, begun.elapsed());
             drop(forwarded);
-            then(result);
+            then(sql_keys::answer_to(method, result));
         };
         if let Err(error) = convert::check_counts(&request, self.0.settings.batch_operations) {
             return then(refusal(id, self.detail(&error)));
@@ -127,7 +128,7 @@ impl Executor {
         {
             return then(refusal(id, error));
         }
-        self.dispatch(call, caller, (id, deadline_millis), begun, request, then);
+        self.dispatch(call, caller, (id, deadline_millis), begun, sql_keys::spared_by(request), then);
     }
 
     /// Executes a command of etcd's API, whose rights are already checked.

@@ -22,6 +22,7 @@ mod older_leader;
 mod outgoing;
 mod router;
 mod routes;
+mod sql_keys;
 mod times;
 mod unary;
 mod watch;

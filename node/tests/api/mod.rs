@@ -8,6 +8,7 @@ mod refusals;
 mod rig;
 mod routing;
 mod sessions;
+mod sql_keys;
 mod tools;
 mod transactions;
 mod unary;
