@@ -187,7 +187,7 @@ impl Client {
     }
 
     /// Atomically deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that the range
-    /// includes the last key.
+    /// includes the last key. The keys of SQL, which begin with `\xffsql/`, are left out unless `start` is one of them.
     ///
     /// # Errors
     /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default). Delete them in several calls, each
@@ -228,13 +228,14 @@ impl Client {
     /// Returns [`Error::CommitUnknown`], which names the write, in place of [`Error::OutcomeUnknown`]. Other errors are
     /// those of [`Client::write`].
     pub async fn commit(&self, priority: Option<Priority>, write: Write) -> Result<WriteResponse, Error> {
-        let Write { conditions, operations } = write;
+        let Write { conditions, operations, frees_space } = write;
         let claims_on_conflict = priority.is_some();
         let write = Request::Write(WriteRequest {
             conditions,
             operations,
             priority,
             claims_on_conflict,
+            frees_space,
             ..WriteRequest::default()
         });
         let deadline = self.deadline();

@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn outcome_lies_under_the_lowest_operation_or_else_the_lowest_condition() {
-        let key = |Write { conditions, operations }| {
+        let key = |Write { conditions, operations, .. }| {
             outcome_key(&Request::Write(WriteRequest { conditions, operations, ..WriteRequest::default() }))
         };
         let check = Write::new().when("c", Test::Exists).when("a", Test::Absent);

@@ -81,6 +81,7 @@ impl Test {
 pub struct Write {
     pub(crate) conditions: Vec<v1::Condition>,
     pub(crate) operations: Vec<v1::Operation>,
+    pub(crate) frees_space: bool,
 }
 
 impl Write {
@@ -147,11 +148,18 @@ impl Write {
     }
 
     /// Adds an operation that deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that
-    /// the range includes the last key.
+    /// the range includes the last key. It leaves out the keys of SQL, like [`Client::delete_range`](crate::Client::delete_range).
     #[must_use]
     pub fn delete_range(self, start: impl Into<Bytes>, end: impl Into<Bytes>) -> Self {
         let span = v1::DeleteRangeOperation { start: start.into(), end: end.into() };
         self.operation(operation::Kind::DeleteRange(span))
+    }
+
+    /// For `kv-sql`: declares that the write stores a little in order to free more, so that it may use a small part of the
+    /// disk reserve. It may then set only keys of SQL. A write that only deletes does not need this.
+    #[must_use]
+    pub fn freeing_space(self) -> Self {
+        Self { frees_space: true, ..self }
     }
 
     fn operation(mut self, kind: operation::Kind) -> Self {

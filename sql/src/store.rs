@@ -114,7 +114,10 @@ impl Store for ClusterStore {
         Box::pin(async move { Ok(self.page(scan, span, false, None).await?.0) })
     }
 
-    fn send(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
+    fn send(
+        &self,
+        Write { conditions, changes, priority, frees_space }: Write,
+    ) -> BoxFuture<'_, Result<Outcome>> {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
@@ -129,6 +132,7 @@ impl Store for ClusterStore {
             Some(value) => write.put(key, value),
             None => write.delete(key),
         });
+        let write = if frees_space { write.freeing_space() } else { write };
         Box::pin(async move {
             self.witness.check()?;
             match self.client.commit(priority.map(to_client), write).await {
@@ -238,7 +242,7 @@ fn sql_error(error: client::Error) -> Error {
              scans count too, if it writes anything."
         )),
         client::Error::DiskReserve { .. } => {
-            error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes.")
+            error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes, or free some with DROP, TRUNCATE or DELETE. If a DELETE is refused, delete fewer rows at a time.")
         }
         client::Error::Denied { .. } => error!(INSUFFICIENT_PRIVILEGE, "the cluster refuses kv-sql: {error}")
             .with_hint("Grant kv-sql the rights to read and write the keys with the prefix \\xffsql/."),

@@ -120,6 +120,7 @@ impl Draft {
                 self.cancel_builds(old.id, |other| other.id() == build.id())?;
             }
         }
+        let (before, frees_space) = (transaction.growth(), self.frees_space(transaction.catalog()));
         for id in take(&mut self.changed) {
             match (self.catalog.object(id), transaction.catalog().object(id)) {
                 (new, old) if new == old => {}
@@ -128,7 +129,19 @@ impl Draft {
             }
         }
         self.sequences.drain(..).try_for_each(|storage| transaction.delete(keys::sequence(storage)))?;
-        self.garbage.drain(..).try_for_each(|prefix| transaction.delete_later(prefix))
+        self.garbage.drain(..).try_for_each(|prefix| transaction.delete_later(prefix))?;
+        if frees_space {
+            transaction.excuse_since(before);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the edits of the `old` catalog remove objects or discard keys, and create no object.
+    fn frees_space(&self, old: &Catalog) -> bool {
+        let gains = |from: &Catalog, to: &Catalog| {
+            self.changed.iter().any(|id| from.object(*id).is_none() && to.object(*id).is_some())
+        };
+        (!self.garbage.is_empty() || gains(&self.catalog, old)) && !gains(old, &self.catalog)
     }
 }
 

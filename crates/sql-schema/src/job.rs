@@ -138,7 +138,10 @@ impl Job {
         let progress = read_progress(self.id, transaction).await?;
         if let Some(Progress::Opened | Progress::Running { .. } | Progress::Filled) = progress {
             transaction.delete(keys::statement(self.id))?;
+            let before = transaction.growth();
             transaction.put(keys::progress(self.id), Progress::Failed(error.message.clone()).encode()?)?;
+            // The build may have filled the disks, and is only dropped after this.
+            transaction.excuse_since(before);
             transaction.commit().await?;
         }
         Ok(progress)

@@ -148,8 +148,10 @@ impl Gateway {
     }
 }
 
-/// Returns whether an error is due to this gateway or to the cluster, and may pass.
+/// Returns whether an error is due to this gateway or to the cluster, and may pass. A full disk does not pass while a
+/// build keeps its space.
 fn is_outage(error: &Error) -> bool {
     error.state.is_transient()
-        && ![SqlState::QUERY_CANCELED, SqlState::SERIALIZATION_FAILURE].contains(&error.state)
+        && ![SqlState::QUERY_CANCELED, SqlState::SERIALIZATION_FAILURE, SqlState::DISK_FULL]
+            .contains(&error.state)
 }

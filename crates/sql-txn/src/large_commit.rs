@@ -131,6 +131,8 @@ pub(crate) struct LargeCommit<'a> {
     /// The version of the catalog that has its lock.
     pub version: u64,
     pub priority: Option<Priority>,
+    /// Whether its transaction frees space, so that it may begin on a full disk.
+    pub frees_space: bool,
 }
 
 impl LargeCommit<'_> {
@@ -144,26 +146,24 @@ impl LargeCommit<'_> {
 
     /// Returns a write that is only applied while the record has this value.
     fn write_at(&self, record: Bytes, changes: Vec<Change>) -> Write {
-        Write {
-            conditions: vec![Condition::Is(self.record(), Some(record))],
-            changes,
-            priority: self.priority,
-        }
+        self.write_if(Condition::Is(self.record(), Some(record)), changes)
+    }
+
+    fn write_if(&self, condition: Condition, changes: Vec<Change>) -> Write {
+        Write { conditions: vec![condition], changes, priority: self.priority, frees_space: self.frees_space }
     }
 
     /// Takes the lock, unless the catalog no longer has the `previous` version. Returns its timestamp.
     pub async fn lock(&self, lock: &Lock, previous: u64) -> Result<u64> {
         let mut changes = vec![(keys::LOCK.into(), Some(lock.encode()?)), (self.record(), Some(UNDECIDED))];
         changes.extend(version_changes(previous, self.version));
-        self.store
-            .commit(Write { conditions: vec![version_is(previous)], changes, priority: self.priority })
-            .await
+        self.store.commit(self.write_if(version_is(previous), changes)).await
     }
 
     pub async fn give_sign_of_life(&self, number: i64) -> Result<()> {
         let changes = vec![(self.key(&[b"b"]), Some(encode_number(number)))];
         let conditions = vec![Condition::Exists(self.record())];
-        self.store.write(Write { conditions, changes, priority: None }).await.map(drop)
+        self.store.write(Write::freeing_space(conditions, changes)).await.map(drop)
     }
 
     pub async fn sign_of_life(&self) -> Result<Option<Bytes>> {
@@ -224,6 +224,8 @@ impl LargeCommit<'_> {
             if write.changes.iter().any(|(key, _)| key == keys::VERSION) {
                 self.store.raise_barrier(self.version + 1).await?;
             }
+            // Any gateway may end any commit. Until then, its chunks stay, and its lock holds up every `DROP`.
+            let write = Write { frees_space: true, ..write };
             // Whatever became of the write, the next round sees it.
             if !matches!(self.store.write(write).await?, Outcome::Applied(_)) {
                 self.store.sleep(PAUSE).await;
@@ -246,7 +248,7 @@ impl LargeCommit<'_> {
         Ok(write)
     }
 
-    /// Returns the next write after an abort. The chunks go first: they may have filled the disks, which then take only deletions.
+    /// Returns the next write after an abort. The chunks go first, since they may have filled the disks.
     async fn clean_up(&self) -> Result<Write> {
         let (mut rest, mut changes) = (Some(Span::prefix(self.record())), Vec::new());
         while let Some(span) = rest.filter(|_| changes.is_empty()) {
@@ -255,7 +257,7 @@ impl LargeCommit<'_> {
             rest = page.rest;
         }
         let changes = if changes.is_empty() { self.unlock() } else { changes };
-        Ok(Write { conditions: vec![version_is(self.version)], changes, priority: self.priority })
+        Ok(self.write_if(version_is(self.version), changes))
     }
 
     fn unlock(&self) -> Vec<Change> {

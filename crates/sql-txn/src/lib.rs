@@ -20,7 +20,7 @@ use sql_types::{Error, error};
 pub use database::{Database, Records};
 pub use span::Span;
 pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Write};
-pub use transaction::{Deferred, Load, Mark, Transaction};
+pub use transaction::{Deferred, Growth, Load, Mark, Transaction};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]

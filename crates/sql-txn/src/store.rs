@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use sql_catalog::keys;
 use sql_types::Result;
 
 use crate::canary::{Canary, planted};
@@ -70,6 +71,9 @@ pub type Hold = Box<dyn Send + Sync>;
 const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 
+/// What the keys begin with that record the repair of the counters, which precedes the first new id.
+const REPAIRS: &[u8] = b"\xffsql/e";
+
 impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
@@ -78,6 +82,9 @@ impl dyn Store + '_ {
             // This always holds, and involves no further range.
             write.conditions.push(Condition::BarrierAtMost(u64::MAX));
         }
+        // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
+        write.frees_space |=
+            write.changes.iter().all(|(key, _)| key == keys::IDS || key.starts_with(REPAIRS));
         self.send(write)
     }
 
@@ -193,6 +200,15 @@ pub struct Write {
     pub changes: Vec<(Bytes, Option<Bytes>)>,
     /// The transaction that it commits.
     pub priority: Option<Priority>,
+    /// Whether freeing space depends on it. Full disks accept a limited amount of such writes.
+    pub frees_space: bool,
+}
+
+impl Write {
+    /// Returns a write that belongs to no transaction, and that full disks should accept.
+    pub(crate) fn freeing_space(conditions: Vec<Condition>, changes: Vec<(Bytes, Option<Bytes>)>) -> Self {
+        Self { conditions, changes, priority: None, frees_space: true }
+    }
 }
 
 /// A condition of a write.

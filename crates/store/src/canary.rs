@@ -362,6 +362,12 @@ canaries::canaries! {
     CountsFromAnswer,
     /// Bookmarks stay although a member is short of space.
     BookmarksFillDisks,
+    /// Writes that claim to free space may use all of the disk reserve.
+    OverdraftUnlimited,
+    /// What such writes have used is forgiven although the disk has lost it.
+    OverdraftIgnoresLoss,
+    /// The parts of a write that frees space are refused like any others.
+    PartCannotFreeSpace,
     /// The anchor of a write over several ranges does not test the barrier when it decides.
     DecidesWithoutBarrier,
     /// The raising of the barrier is answered before its entry is applied.

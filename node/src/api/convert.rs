@@ -103,7 +103,14 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             if claims_on_conflict && asked.priority.is_none() {
                 return Err(invalid("claims_on_conflict needs a priority, which identifies the transaction"));
             }
-            let mut write = Write { conditions, operations, attempt, priority, claims_on_conflict };
+            let frees_space = asked.frees_space;
+            if frees_space && !operations.iter().all(may_use_reserve) {
+                return Err(invalid(
+                    "frees_space is only for writes that set keys of SQL, without a TTL: leave it out",
+                ));
+            }
+            let mut write =
+                Write { conditions, operations, attempt, priority, claims_on_conflict, frees_space };
             anchor_barrier_tests(&mut write)?;
             Request::Write(write)
         }
@@ -179,6 +186,15 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             Request::CloseSession { session: Timestamp(close.session) }
         }
     })
+}
+
+/// Only SQL has to store something in order to free space. Other clients must not use up what it needs for that.
+fn may_use_reserve(operation: &Operation) -> bool {
+    match operation {
+        Operation::Put { key, .. } => key.starts_with(proto::sql::PREFIX),
+        Operation::PutWithTtl { .. } => false,
+        Operation::Delete { .. } | Operation::DeleteRange { .. } => true,
+    }
 }
 
 /// Gives the conditions on the barrier the key that the store expects.

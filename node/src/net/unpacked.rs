@@ -195,6 +195,7 @@ mod tests {
             attempt: Some(Attempt { session: u64::MAX, ..Attempt::default() }),
             priority: Some(proto::v1::Priority { age: 1, id: 0x0a0a }),
             claims_on_conflict: true,
+            frees_space: true,
             keyspace: "\n\0".into(),
         }
     }

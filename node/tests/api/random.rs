@@ -99,6 +99,7 @@ impl Maker {
         let operations = (0..operations).map(|_| self.operation()).collect();
         WriteRequest {
             claims_on_conflict: self.one_in(4),
+            frees_space: self.one_in(16),
             conditions,
             operations,
             attempt: self.attempt(),

@@ -125,6 +125,7 @@ fn wire_write(write: Write) -> v1::WriteRequest {
         attempt: write.attempt.map(wire_attempt),
         priority: write.priority.map(|priority| v1::Priority { age: priority.age.0, id: priority.id }),
         claims_on_conflict: write.claims_on_conflict,
+        frees_space: write.frees_space,
         keyspace: String::new(),
     }
 }

@@ -9,6 +9,7 @@ mod dependencies;
 mod drops;
 mod explain;
 mod faults;
+mod full_disk;
 mod interruptions;
 mod large_commits;
 mod limits;

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "for tests only")]
 
 mod cluster;
+mod disk;
 mod etcd;
 mod faketime;
 mod http;
@@ -19,6 +20,7 @@ mod tokens;
 mod tool;
 
 pub use cluster::Cluster;
+pub use disk::{Filler, SmallDisk};
 pub use etcd::Etcd;
 pub use faketime::faketime;
 pub use http::get;

@@ -122,8 +122,11 @@ async fn handle(events: Vec<Event>, cx: &mut Context<'_>) -> Result<()> {
     };
     if action != Action::NoAction {
         let reference = Reference::find(table, constraint, cx.transaction.catalog());
+        let before = cx.transaction.growth();
         act(&reference.ok_or_else(|| Error::internal("a foreign key has vanished"))?, action, &events, cx)
             .await?;
+        // A `DELETE` frees space even if it sets the keys of children. Any other cause has already counted as growth.
+        cx.transaction.excuse_since(before);
     }
     // The default may be the very key that was removed.
     if matches!(action, Action::NoAction | Action::SetDefault) {

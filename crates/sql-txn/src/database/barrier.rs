@@ -26,7 +26,7 @@ async fn settle(database: &Database, (version, barrier): (u64, u64)) -> Result<(
         database.catalogs().raise_barrier(version).await?;
     } else if barrier > version {
         let (conditions, changes) = (vec![version_is(version)], vec![version_value(barrier)]);
-        database.store().write(Write { conditions, changes, priority: None }).await?;
+        database.store().write(Write { conditions, changes, ..Write::default() }).await?;
         database.catalogs().present().await?;
     }
     Ok(())

@@ -174,7 +174,7 @@ impl Database {
             let changes = vec![(key.clone(), Some(encode_number(reserved)))];
             // An unknown outcome wastes a block at worst.
             if let Outcome::Applied(_) =
-                self.store().write(Write { conditions, changes, priority: None }).await?
+                self.store().write(Write { conditions, changes, ..Write::default() }).await?
             {
                 *block = Block { values: Some((end, reserved)), size };
                 return Ok(Some(first));

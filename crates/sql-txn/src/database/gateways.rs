@@ -53,7 +53,8 @@ async fn round(database: &Database, beat: i64, records: &mut Records<Sign>) -> R
     }
     if owners.remove(&database.gateway()).is_some() {
         let changes = vec![(keys::gateway(database.gateway()), Some(encode_number(beat)))];
-        store.write(Write { changes, ..Write::default() }).await?;
+        // If a full disk refused this, the others would take the gateway for dead, and drop its temporary tables.
+        store.write(Write::freeing_space(Vec::new(), changes)).await?;
     }
 
     let signs =
@@ -69,7 +70,7 @@ async fn round(database: &Database, beat: i64, records: &mut Records<Sign>) -> R
     // These have no schemas left.
     for (key, (Sign { value, .. }, _)) in silent {
         let conditions = vec![Condition::Is(key.clone(), value)];
-        store.write(Write { conditions, changes: vec![(key, None)], priority: None }).await?;
+        store.write(Write::freeing_space(conditions, vec![(key, None)])).await?;
     }
     Ok(())
 }

@@ -82,6 +82,6 @@ async fn step(store: &dyn Store, jobs: &[Job], most: usize) -> Result<Vec<Job>> 
     }
     let conditions = Vec::from_iter(jobs.iter().map(|job| Condition::Exists(job.key.clone())));
     let changes = Vec::from_iter(deleted.into_iter().map(|key| (key, None)));
-    let outcome = store.write(Write { conditions, changes, priority: None }).await?;
+    let outcome = store.write(Write { conditions, changes, ..Write::default() }).await?;
     Ok(if matches!(outcome, Outcome::Applied(_)) { left } else { Vec::new() })
 }

@@ -62,7 +62,7 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
         } else {
             continue;
         };
-        database.store().write(Write { conditions, changes, priority: None }).await?;
+        database.store().write(Write::freeing_space(conditions, changes)).await?;
     }
     Ok(())
 }

@@ -69,7 +69,12 @@ pub(super) async fn watch(database: &Database) {
 async fn round(database: &Database, number: i64, (sign, rounds): &mut Silence) -> Result<()> {
     let catalog = database.catalogs().cached();
     let Some(held) = catalog.lock() else { return Ok(()) };
-    let commit = LargeCommit { store: database.store(), version: catalog.version(), priority: None };
+    let commit = LargeCommit {
+        store: database.store(),
+        version: catalog.version(),
+        priority: None,
+        frees_space: false,
+    };
     if held.gateway != database.gateway() {
         let present = (commit.version, commit.sign_of_life().await?);
         *rounds = if present == *sign { rounds.saturating_add(1) } else { 0 };

@@ -90,8 +90,8 @@ impl Transaction {
             let changes = (self.changes().chain(additions.iter().map(|addition| addition.change.clone())))
                 .chain(next.into_iter().flat_map(|next| version_changes(self.this.base.version(), next)))
                 .collect();
-            let write =
-                Write { conditions: self.conditions(conditions)?, changes, priority: self.commit_priority() };
+            let (conditions, priority) = (self.conditions(conditions)?, self.commit_priority());
+            let write = Write { conditions, changes, priority, frees_space: self.frees_space() };
             tries += 1;
             match self.database.store().commit(write).await {
                 Err(error)

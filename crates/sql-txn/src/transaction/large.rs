@@ -76,8 +76,9 @@ impl Transaction {
     pub(super) async fn commit_large(&mut self) -> Result<()> {
         let database = self.database.clone();
         let (mut chunks, tables) = (Chunks::new(self.changes(), database.limits())?, self.tables_used());
-        let priority = self.commit_priority();
-        let mut commit = LargeCommit { store: database.store(), version: self.this.base.version(), priority };
+        let (priority, frees_space) = (self.commit_priority(), self.frees_space());
+        let mut commit =
+            LargeCommit { store: database.store(), version: self.this.base.version(), priority, frees_space };
         if let Some(lock) = self.this.base.lock() {
             if !self.has_lock() || tables.iter().any(|table| lock.tables.binary_search(table).is_err()) {
                 (self.owner, self.this.needs_unlock) = (None, true);

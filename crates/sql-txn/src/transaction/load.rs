@@ -127,7 +127,7 @@ fn loaded(table: &Table, storage: u32) -> Table {
 async fn write(store: &dyn Store, record: &Bytes, changes: &[Change]) -> Result<()> {
     for _ in 0..TRIES {
         let conditions = vec![Condition::Exists(record.clone())];
-        match store.commit(Write { conditions, changes: changes.to_vec(), priority: None }).await {
+        match store.commit(Write { conditions, changes: changes.to_vec(), ..Write::default() }).await {
             Err(error)
                 if matches!(
                     error.state,

@@ -10,6 +10,7 @@ mod reading;
 mod reads;
 mod schema;
 mod sequences;
+mod space;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ pub use deferred::Deferred;
 pub use load::Load;
 use reads::Reads;
 use sequences::Drawn;
+pub use space::Growth;
 use writes::Writes;
 
 /// A point in a transaction. A read from it sees the writes that the transaction made before, and no later ones.
@@ -72,6 +74,7 @@ struct Try {
     now: Mark,
     reads: Reads,
     writes: Writes,
+    growth: Growth,
     /// Whether these keys have to exist at the commit, or be absent. Their values do not matter.
     expected: BTreeMap<Bytes, bool>,
     expected_memory: Reservation,
@@ -100,6 +103,7 @@ impl Try {
             now: Mark(0),
             reads: Reads::new(limits.operations.saturating_mul(2), budget.reserve()),
             writes: Writes::new(limits, budget.reserve()),
+            growth: Growth::default(),
             expected: BTreeMap::new(),
             expected_memory: budget.reserve(),
             may_assume: false,
@@ -141,6 +145,7 @@ impl Transaction {
     /// Undoes the writes, schema changes and deferred checks after a mark. The reads still count.
     pub fn roll_back_to(&mut self, mark: Mark) {
         self.this.writes.roll_back_to(mark);
+        self.this.growth.roll_back_to(mark);
         while self.this.catalogs.pop_if(|(made, _)| *made > mark).is_some() {}
         self.this.deferrals.roll_back_to(mark);
         self.this.differences.retain(|key| self.this.writes.changed_at(key).is_some());
@@ -150,8 +155,9 @@ impl Transaction {
         }
     }
 
-    /// Sets a key.
+    /// Sets a key. A full disk then refuses the commit, unless this is [excused](Transaction::excuse_since).
     pub fn put(&mut self, key: Bytes, value: Bytes) -> Result<()> {
+        self.this.growth.note(self.this.now);
         self.set(key, Some(value))
     }
 

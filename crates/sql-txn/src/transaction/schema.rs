@@ -21,7 +21,13 @@ impl Transaction {
 
     /// Creates or replaces a descriptor.
     pub fn put_object(&mut self, object: Object) -> Result<()> {
+        let before = self.growth();
         self.put(keys::descriptor(object.id()), object.encode()?)?;
+        // Somebody has to be able to log in to free space, and to lock out whoever fills the disks.
+        if matches!(&object, Object::Role(role) if role.is_superuser || self.catalog().role(role.id).is_ok())
+        {
+            self.excuse_since(before);
+        }
         if let Some(Object::Enum(committed)) = self.this.base.object(object.id()).cloned() {
             self.change_catalog(|catalog| catalog.keep_committed(committed));
         }

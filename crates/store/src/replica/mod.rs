@@ -39,6 +39,7 @@ mod leadership;
 mod leases;
 mod liveness;
 mod oracle;
+mod overdraft;
 mod pause;
 mod peers;
 mod requests;

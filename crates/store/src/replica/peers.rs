@@ -6,6 +6,7 @@ use std::time::Duration;
 use raft::{Configuration, DiskId, NodeId, Target, Time};
 
 use super::liveness::Liveness;
+use super::overdraft::Overdraft;
 use crate::canary::{Canary, planted};
 use crate::types::ClusterVersion;
 
@@ -22,7 +23,7 @@ pub struct Now {
 pub const MAX_SKEW: Duration = Duration::from_secs(1);
 
 /// The latest reports of all nodes, including this one.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Peers {
     reports: BTreeMap<NodeId, Report>,
     /// The nodes that are alive. Only known in a split cluster.
@@ -33,6 +34,7 @@ pub struct Peers {
     capacity_bytes: u64,
     /// The reserve of this node's disk. Other disks have other reserves.
     reserve_bytes: u64,
+    pub(super) overdraft: Overdraft,
     supported: ClusterVersion,
 }
 
@@ -57,6 +59,7 @@ impl Peers {
             free_bytes,
             capacity_bytes: free_bytes,
             reserve_bytes,
+            overdraft: Overdraft::new(reserve_bytes),
             supported,
         }
     }
@@ -93,6 +96,19 @@ impl Peers {
     /// compute it from the free space.
     pub(crate) fn spare_bytes(&self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_bytes)
+    }
+
+    /// Gives back what writes have used of the reserve, as far as the disks allow. Reports count for `window`.
+    pub(crate) fn review_overdraft(&mut self, now: Now, window: Duration) {
+        if !self.overdraft.is_in_use() {
+            return;
+        }
+        let is_short = |report: &Report| report.spare_bytes == 0 && now.time.since(report.at) < window;
+        if self.spare_bytes() == 0 || self.reports.values().any(is_short) {
+            self.overdraft.review(now.time, self.free_bytes);
+        } else {
+            self.overdraft.end_shortage();
+        }
     }
 
     /// Stores the report of a node. Only reports of members are used, and clusters are small, so the table is limited:

@@ -194,6 +194,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.fault.is_some() {
             return;
         }
+        self.peers.review_overdraft(now, self.settings.raft.election_timeout);
         self.do_round(now);
         self.sweep(now);
         self.route_delayed(now);

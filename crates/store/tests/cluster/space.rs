@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::Term;
-use store::command::request::{Consistency, RequestError};
+use store::canary::Canary;
+use store::command::request::{self, Consistency, Operation, Reply, Request, RequestError, Write};
 
+use crate::cluster::ranges::bytes;
 use crate::cluster::world::World;
-use crate::cluster::{delete, get, put, value, written};
+use crate::cluster::{catches, delete, get, put, value, written};
 
 #[test]
 fn writes_are_refused_without_a_quorum_that_has_space() {
@@ -90,4 +92,71 @@ fn a_leader_short_of_space_hands_over_to_a_follower_with_space() {
     assert!(world.leader().is_some_and(|next| next != leader));
     written(world.done(put("k", "2")));
     assert_eq!(world.status(leader).unwrap().raft.term, Term(term + 1), "there was one election");
+}
+
+/// A reserve whose eighth, the overdraft, is 80 kB.
+const RESERVE: u64 = 640_000;
+
+impl World {
+    /// Returns a cluster that is split at these keys, and whose nodes are all below their reserve.
+    fn without_space(splits: &[&str]) -> Self {
+        let mut world = World::split_with(splits, |settings| settings.reserve_bytes = RESERVE);
+        world.set_free_bytes(RESERVE);
+        world
+    }
+
+    fn set_free_bytes(&mut self, bytes: u64) {
+        self.nodes.iter_mut().for_each(|node| node.store.as_mut().unwrap().set_free_bytes(bytes));
+        self.pass_millis(500);
+    }
+
+    /// Sets keys to values of a size, with the promise to free space.
+    fn put_to_free(&mut self, keys: &[&str], size: usize) -> request::Result<Reply> {
+        let put = |key: &&str| Operation::Put { key: bytes(key), value: vec![0; size].into() };
+        let operations = keys.iter().map(put).collect();
+        self.routed(Request::Write(Write { operations, frees_space: true, ..Write::default() }))
+    }
+
+    /// Returns how many such writes of 10 kB are accepted, up to 20.
+    fn use_overdraft(&mut self) -> usize {
+        (0..20).take_while(|_| self.put_to_free(&["k"], 10_000).is_ok()).count()
+    }
+}
+
+#[test]
+fn writes_that_free_space_are_accepted_in_all_their_ranges() {
+    catches(Canary::PartCannotFreeSpace, || {
+        for splits in [&[][..], &["h", "p"]] {
+            let mut world = World::without_space(splits);
+            written(world.put_to_free(&["a", "k", "z"], 100).unwrap());
+            assert!(matches!(world.routed(put("k", "1")), Err(RequestError::DiskReserve { .. })));
+        }
+    });
+}
+
+#[test]
+fn the_overdraft_is_limited_and_keeps_room_for_small_writes() {
+    catches(Canary::OverdraftUnlimited, || {
+        let mut world = World::without_space(&[]);
+        assert_eq!(world.use_overdraft(), 4);
+        assert!(matches!(world.put_to_free(&["k"], 10_000), Err(RequestError::DiskReserve { .. })));
+        written(world.put_to_free(&["k"], 100).unwrap());
+    });
+}
+
+#[test]
+fn the_overdraft_comes_back_only_with_the_space() {
+    catches(Canary::OverdraftIgnoresLoss, || {
+        let mut world = World::without_space(&[]);
+        world.use_overdraft();
+        for (free_bytes, accepted) in [(RESERVE - 50_000, 0), (RESERVE, 4)] {
+            world.set_free_bytes(free_bytes);
+            world.pass_millis(61_000);
+            assert_eq!(world.use_overdraft(), accepted);
+        }
+        // The next shortage begins with all of it.
+        world.set_free_bytes(2 * RESERVE);
+        world.set_free_bytes(0);
+        assert_eq!(world.use_overdraft(), 4);
+    });
 }

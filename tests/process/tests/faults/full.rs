@@ -1,9 +1,5 @@
 //! Disks that run out of space and get it back.
 
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,80 +11,13 @@ use process_tests::{Load, refusal, say, verify};
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{DeleteRangeRequest, DeleteRequest, DiskReserve, PutRequest};
-use rustix::fs::fstatvfs;
-use testing::{Cluster, Etcd, Options, wait_until, wait_within};
+use testing::{Cluster, Etcd, Filler, Options, SmallDisk, wait_until, wait_within};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tonic::{Code, Request};
 
 use crate::etcd::calls;
-use crate::faults::{SYNC_ERROR, alone, copy, follower, is_root, lead, three};
-
-/// A small file system mounted over the data folder of a node until this is dropped. It has to be larger than the disk
-/// reserve of the node: a node below its reserve is sent no entries.
-struct Small {
-    folder: PathBuf,
-}
-
-impl Small {
-    /// Restarts a node with its data on a 2 GiB file system.
-    async fn under(cluster: &mut Cluster, node: u64) -> Self {
-        Self::of("2g", cluster, node).await
-    }
-
-    /// Restarts a node with its data on a file system of this size.
-    async fn of(size: &str, cluster: &mut Cluster, node: u64) -> Self {
-        let node = cluster.node_mut(node);
-        node.kill();
-        let (data, aside) = (node.data(), node.data().with_extension("aside"));
-        fs::rename(&data, &aside).unwrap();
-        fs::create_dir(&data).unwrap();
-        let options = ["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"];
-        let mounted = Command::new("mount").args(options).arg(&data).status().unwrap();
-        assert!(mounted.success(), "mount {}", data.display());
-        let small = Self { folder: data.clone() };
-        copy(&aside.join("."), &data);
-        node.start();
-        node.wait_live().await;
-        small
-    }
-}
-
-impl Drop for Small {
-    fn drop(&mut self) {
-        // Processes may still use the file system. With --lazy, it disappears when they exit.
-        let _ = Command::new("umount").arg("--lazy").arg(&self.folder).status();
-    }
-}
-
-/// A file that takes up free space until this is dropped.
-struct Filler(PathBuf);
-
-impl Filler {
-    /// Fills the disk until at most `spared` bytes are free.
-    async fn fill(folder: &Path, name: &str, spared: u64) -> Self {
-        let path = folder.join(name);
-        // Runs on another thread, so that the load continues.
-        let filled = tokio::task::spawn_blocking(move || {
-            let mut file = File::create(&path).unwrap();
-            while free(&file) > spared && file.write_all(&[7; 1 << 16]).is_ok() {}
-            while free(&file) > spared && file.write_all(&[7]).is_ok() {}
-            path
-        });
-        Self(filled.await.unwrap())
-    }
-}
-
-impl Drop for Filler {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
-    }
-}
-
-fn free(file: &File) -> u64 {
-    let disk = fstatvfs(file).unwrap();
-    disk.f_bavail * disk.f_frsize
-}
+use crate::faults::{SYNC_ERROR, alone, follower, is_root, lead, three};
 
 /// The first start uses the space that the node had set aside. After that, it cannot start until there is free space.
 #[tokio::test]
@@ -100,7 +29,7 @@ async fn a_node_with_a_full_disk_starts_once_and_recovers_with_free_space() {
     }
     let mut cluster = three().await;
     let full = follower(&cluster).await;
-    let small = Small::under(&mut cluster, full).await;
+    let small = SmallDisk::under(&mut cluster, full).await;
     let load = Load::start(&cluster, 200);
     load.more(300).await;
     let first = Filler::fill(&small.folder, "filler", 0).await;
@@ -145,7 +74,7 @@ async fn fills_up(fault: &str, node: u64, leader: u64) {
         return;
     }
     let mut cluster = three().await;
-    let small = Small::under(&mut cluster, node).await;
+    let small = SmallDisk::under(&mut cluster, node).await;
     lead(&cluster, leader).await;
     let load = Load::start(&cluster, 2_000);
     load.more(300).await;
@@ -197,7 +126,7 @@ async fn a_majority_is_short_of_space() {
         return;
     }
     let mut cluster = calls::start(3, &[]).await;
-    let small = [Small::under(&mut cluster, 2).await, Small::under(&mut cluster, 3).await];
+    let small = [SmallDisk::under(&mut cluster, 2).await, SmallDisk::under(&mut cluster, 3).await];
     lead(&cluster, 1).await;
     let etcd = cluster.node(2).etcd();
     etcd.put("old", "").await;
@@ -248,7 +177,7 @@ async fn a_follower_that_is_short_of_space_sends_etcds_clients_away() {
         return;
     }
     let mut cluster = calls::start(3, &[]).await;
-    let small = Small::of("512m", &mut cluster, 3).await;
+    let small = SmallDisk::of("512m", &mut cluster, 3).await;
     lead(&cluster, 1).await;
     let (leader, short) = (cluster.node(1).etcd(), cluster.node(3).etcd());
     let create = RequestUnion::CreateRequest(calls::watch(calls::get("quiet")));
@@ -321,7 +250,7 @@ async fn nodes_survive_when_small_disks_fill_up() {
     let mut cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
     let mut disks = Vec::new();
     for node in 1..=3 {
-        disks.push(Small::of("768m", &mut cluster, node).await);
+        disks.push(SmallDisk::of("768m", &mut cluster, node).await);
     }
     let rounds = if testing::at_full_length() { 2 } else { 1 };
     for round in 0..rounds {

@@ -8,6 +8,8 @@ mod bug;
 mod client;
 mod clock;
 mod data;
+#[cfg(test)]
+mod full_disk;
 mod reads;
 #[cfg(test)]
 mod schedules;

@@ -11,19 +11,19 @@ use super::store::{Cluster, data_prefix};
 use super::{maintain, stored};
 
 /// Runs statements that must succeed, and returns the rows of the last.
-async fn rows(client: &mut Client, sql: &str) -> Vec<String> {
+pub(super) async fn rows(client: &mut Client, sql: &str) -> Vec<String> {
     match client.run(sql, None).await {
         Answer::Done(lines) => lines.split_last().unwrap().1.to_vec(),
         Answer::Failed(state) => panic!("{sql}: {state}"),
     }
 }
 
-fn failed(state: &str) -> Answer {
+pub(super) fn failed(state: &str) -> Answer {
     Answer::Failed(state.into())
 }
 
 /// Runs a test with a client of each of two gateways, and then checks the indexes.
-fn with_two_gateways(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
+pub(super) fn with_two_gateways(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
     let cluster = Cluster::new(0);
     let [(database_a, a), (database_b, b)] = [1, 2].map(|id| start_gateway(&cluster, id));
     let test = test(&cluster, Client::connect(&cluster, &a), Client::connect(&cluster, &b));

@@ -36,6 +36,8 @@ pub struct State {
     pub abandons_changes: bool,
     /// Whether the writes of `running` fail instead of being applied.
     pub refuses_commits: bool,
+    /// Whether the disks are below their reserve, and accept only deletes and writes that free space.
+    pub is_full: bool,
     /// The transaction whose session is being polled.
     pub running: Option<usize>,
     /// The transactions whose writes were applied, in that order, each with its timestamp.
@@ -105,6 +107,7 @@ impl Cluster {
             is_split: false,
             abandons_changes: false,
             refuses_commits: false,
+            is_full: false,
             running: None,
             commits: Vec::new(),
             locker: None,
@@ -261,6 +264,12 @@ impl Store for Link {
                 // A blind insert has to learn that its conditions fail.
                 if transaction.is_some() && state.refuses_commits && state.data.accepts(&write) {
                     return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
+                }
+                if state.is_full
+                    && !write.frees_space
+                    && write.changes.iter().any(|(_, value)| value.is_some())
+                {
+                    return Err(error!(DISK_FULL, "the disks are full"));
                 }
                 if state.has_faults && state.data.keys_tested(&write) > 2 * state.limits.operations {
                     return Err(too_large("It has read too many keys.".into()));

@@ -5,6 +5,9 @@ use bytes::Bytes;
 use crate::command::transaction::Priority;
 use crate::types::{Timestamp, Ttl};
 
+/// About how many bytes a version takes on disk beyond its key and its value.
+const VERSION_BYTES: usize = 32;
+
 /// One attempt at a numbered write of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Attempt {
@@ -94,6 +97,8 @@ pub struct Write {
     pub priority: Option<Priority>,
     /// Whether a conflict leaves the transaction with claims on the single keys that it changes, for its next try.
     pub claims_on_conflict: bool,
+    /// Whether it stores a little in order to free more. It may then use a part of the disk reserve.
+    pub frees_space: bool,
 }
 
 impl Write {
@@ -127,10 +132,22 @@ impl Write {
         })
     }
 
+    /// Returns the keys that it sets, with their values.
+    pub(crate) fn puts(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
+        self.operations.iter().filter_map(|operation| match operation {
+            Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => Some((key, value)),
+            Operation::Delete { .. } | Operation::DeleteRange { .. } => None,
+        })
+    }
+
     pub(crate) fn has_puts(&self) -> bool {
-        self.operations
-            .iter()
-            .any(|operation| matches!(operation, Operation::Put { .. } | Operation::PutWithTtl { .. }))
+        self.puts().next().is_some()
+    }
+
+    /// Returns how many bytes of the disk reserve its puts need, if it may use any.
+    pub(crate) fn overdraft_bytes(&self) -> Option<usize> {
+        self.frees_space
+            .then(|| self.puts().map(|(key, value)| key.len() + value.len() + VERSION_BYTES).sum())
     }
 }
 

@@ -39,6 +39,10 @@ const VERSION_IS: u8 = 4;
 const UNCHANGED: u8 = 5;
 const BARRIER_AT_MOST: u8 = 6;
 
+/// As the last condition of a part, this stands for [`Write::frees_space`]. No part has it otherwise, since only the anchor
+/// tests the barrier. Older programs would drop a whole envelope for a new field. They find that this always holds.
+const FREES_SPACE: Test = Test::BarrierAtMost(u64::MAX);
+
 // Operations.
 const PUT: u8 = 1;
 const DELETE: u8 = 2;
@@ -77,7 +81,10 @@ impl<S: Sink> Writer<'_, S> {
             TxnStep::Prepare(priority, write) => {
                 self.byte(PREPARE);
                 self.priority(*priority);
-                self.list(&write.conditions, Self::condition);
+                let put = write.puts().next().filter(|_| write.frees_space);
+                let mark = put.map(|(key, _)| Condition { key: key.clone(), test: FREES_SPACE });
+                self.count(write.conditions.len() + usize::from(mark.is_some()));
+                write.conditions.iter().chain(&mark).for_each(|condition| self.condition(condition));
                 self.list(&write.operations, Self::operation);
                 self.flag(write.claims_on_conflict);
             }
@@ -231,11 +238,12 @@ impl Reader<'_> {
         let step = match self.byte()? {
             PREPARE => {
                 let priority = self.priority()?;
-                let (conditions, operations) = (self.list(Self::condition)?, self.list(Self::operation)?);
+                let (mut conditions, operations) = (self.list(Self::condition)?, self.list(Self::operation)?);
+                let frees_space = conditions.pop_if(|last| last.test == FREES_SPACE).is_some();
                 let claims_on_conflict = self.flag()?;
                 TxnStep::Prepare(
                     priority,
-                    Write { conditions, operations, claims_on_conflict, ..Write::default() },
+                    Write { conditions, operations, claims_on_conflict, frees_space, ..Write::default() },
                 )
             }
             INQUIRE => TxnStep::Inquire { aborts: self.flag()? },
@@ -375,6 +383,22 @@ mod tests {
             bytes
         });
         assert_eq!(blocked, undecided);
+    }
+
+    #[test]
+    fn older_programs_can_read_a_part_that_frees_space() {
+        let operations = vec![Operation::Put { key: "key".into(), value: "v".into() }];
+        let freeing = Write { operations: operations.clone(), frees_space: true, ..Write::default() };
+        let conditions = vec![Condition { key: "key".into(), test: Test::BarrierAtMost(u64::MAX) }];
+        let prepare = |write| message(TxnStep::Prepare(Priority { age: Timestamp(1), id: 1 }, write));
+        let [new, old] =
+            [freeing.clone(), Write { conditions, operations, ..Write::default() }].map(|write| {
+                let mut bytes = Vec::new();
+                Writer::new(&mut bytes).message(&prepare(write));
+                Bytes::from(bytes)
+            });
+        assert_eq!(new, old);
+        assert_eq!(Reader::new(&new, &new).message(), Ok(prepare(freeing)));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Failure, Keys};
+use crate::canary::{Canary, planted};
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
 use crate::types::Bounds;
 
@@ -56,6 +57,7 @@ impl Part {
     /// Adds the condition or operation with this index among the accesses, limited to some of its keys.
     fn add(&mut self, whole: &Write, index: usize, Keys { start, end }: Keys) {
         self.write.claims_on_conflict = whole.claims_on_conflict;
+        self.write.frees_space = whole.frees_space && !planted(Canary::PartCannotFreeSpace);
         if let Some(condition) = whole.conditions.get(index) {
             let test = match condition.test {
                 Test::Unchanged { since, .. } => Test::Unchanged { since, end },

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use raft::{LogIndex, LogPosition};
 
 use super::prescans::Prescanning;
@@ -50,6 +51,8 @@ pub(super) fn refused(error: RangeError) -> Result<Refused, StoreFault> {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::replica) struct Traits {
     has_puts: bool,
+    /// See [`Write::overdraft_bytes`].
+    overdraft_bytes: Option<usize>,
     has_reads: bool,
     /// Whether its transaction has read again since its first try.
     is_repeat: bool,
@@ -59,7 +62,8 @@ impl From<&Write> for Traits {
     fn from(write: &Write) -> Self {
         let snapshot = write.snapshots().min();
         let is_repeat = write.priority.is_some_and(|priority| Some(priority.age) < snapshot);
-        Self { has_puts: write.has_puts(), has_reads: snapshot.is_some(), is_repeat }
+        let (has_puts, overdraft_bytes) = (write.has_puts(), write.overdraft_bytes());
+        Self { has_puts, overdraft_bytes, has_reads: snapshot.is_some(), is_repeat }
     }
 }
 
@@ -290,7 +294,12 @@ impl Replica {
                 let body = &proposal.effects.body;
                 if traits.has_puts || matches!(body, Body::ConditionFailed(failed) if failed.value.is_some())
                 {
-                    self.check_space(context)?;
+                    let stored = |put_bytes| match body {
+                        Body::ConditionFailed(failed) => failed.value.as_ref().map_or(0, Bytes::len),
+                        Body::Conflict(_) => 0,
+                        _ => put_bytes,
+                    };
+                    self.take_space(context, traits.overdraft_bytes.map(stored))?;
                     self.check_lease_memory(context, body)?;
                 }
                 let counter = match body {
@@ -338,7 +347,7 @@ impl Replica {
         }))
     }
 
-    /// Refuses writes that need space if too few voters have space to spare. Writes that free space are not checked.
+    /// Refuses writes that need space if too few voters have space to spare. Deletes are not checked.
     pub(in crate::replica) fn check_space<L, E>(
         &self,
         context: &Context<'_, L, E>,
@@ -347,6 +356,18 @@ impl Replica {
         match context.peers.short_of_space(context.now, self.group.configuration(), window) {
             Some(nodes) => Err(RequestError::DiskReserve { nodes }),
             None => Ok(()),
+        }
+    }
+
+    /// Like [`Replica::check_space`], but a write that frees space may take `overdraft_bytes` from the reserve.
+    pub(in crate::replica) fn take_space<L, E>(
+        &self,
+        context: &Context<'_, L, E>,
+        overdraft_bytes: Option<usize>,
+    ) -> Result<(), RequestError> {
+        match (self.check_space(context), overdraft_bytes) {
+            (Err(_), Some(bytes)) if context.peers.overdraft.take(bytes as u64) => Ok(()),
+            (checked, _) => checked,
         }
     }
 

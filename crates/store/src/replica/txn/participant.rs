@@ -103,7 +103,7 @@ impl Replica {
                 self.claim_for(context, next_try);
             }
             if let Some(lock) = lock.as_ref().filter(|_| part.has_puts()) {
-                self.check_space(context)?;
+                self.take_space(context, part.overdraft_bytes())?;
                 self.check_lease_memory(context, &lock.effects.body)?;
             }
             // The oldest always gets its lock, because the others may be waiting for it elsewhere.
