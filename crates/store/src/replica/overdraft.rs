@@ -22,20 +22,22 @@ const WRITE_PART: u64 = 4;
 pub(crate) struct Overdraft {
     limit_bytes: u64,
     used_bytes: AtomicU64,
-    /// It is there from the first use until the shortage ends.
-    shortage: Option<Shortage>,
-}
-
-#[derive(Debug)]
-struct Shortage {
-    /// The most free space that a review has found.
+    /// Whether a review has found it used since the last shortage ended.
+    is_open: bool,
+    /// The free space before its first use, or the most that a review has found since.
     most_free_bytes: u64,
     review_due: Time,
 }
 
 impl Overdraft {
-    pub(crate) fn new(reserve_bytes: u64) -> Self {
-        Self { limit_bytes: reserve_bytes / RESERVE_PART, used_bytes: AtomicU64::new(0), shortage: None }
+    pub(crate) fn new(reserve_bytes: u64, free_bytes: u64) -> Self {
+        Self {
+            limit_bytes: reserve_bytes / RESERVE_PART,
+            used_bytes: AtomicU64::new(0),
+            is_open: false,
+            most_free_bytes: free_bytes,
+            review_due: Time::ZERO,
+        }
     }
 
     /// Takes space for a write, and returns whether there was enough.
@@ -44,24 +46,20 @@ impl Overdraft {
         self.used_bytes.try_update(Relaxed, Relaxed, add).is_ok() || planted(Canary::OverdraftUnlimited)
     }
 
-    /// Returns whether it has been used since the last shortage ended.
-    pub(crate) fn is_in_use(&self) -> bool {
-        self.shortage.is_some() || self.used_bytes.load(Relaxed) > 0
-    }
-
-    /// Forgives what the disk has not lost. Reviews are far enough apart for writes to reach the disk in between.
-    pub(crate) fn review(&mut self, now: Time, free_bytes: u64) {
-        let review_due = now + LEAST_RETENTION;
-        let shortage = self.shortage.get_or_insert(Shortage { most_free_bytes: free_bytes, review_due });
-        if now >= shortage.review_due {
-            *shortage = Shortage { most_free_bytes: shortage.most_free_bytes.max(free_bytes), review_due };
-            let lost = shortage.most_free_bytes - free_bytes;
-            self.used_bytes.fetch_min(if planted(Canary::OverdraftIgnoresLoss) { 0 } else { lost }, Relaxed);
+    /// Forgives what the disk has not lost, at intervals that let writes reach the disk. Once no node `is_short` of space,
+    /// it forgives everything.
+    pub(crate) fn review(&mut self, now: Time, free_bytes: u64, is_short: impl FnOnce() -> bool) {
+        let used_bytes = self.used_bytes.get_mut();
+        self.is_open = (self.is_open || *used_bytes > 0) && is_short();
+        if !self.is_open {
+            (*used_bytes, self.most_free_bytes) = (0, free_bytes);
+        } else if now >= self.review_due {
+            self.most_free_bytes = self.most_free_bytes.max(free_bytes);
+            let lost_bytes = self.most_free_bytes - free_bytes;
+            *used_bytes = if planted(Canary::OverdraftIgnoresLoss) { 0 } else { lost_bytes.min(*used_bytes) };
+        } else {
+            return;
         }
-    }
-
-    /// Makes it whole again, once no node is low on space.
-    pub(crate) fn end_shortage(&mut self) {
-        (self.used_bytes, self.shortage) = Default::default();
+        self.review_due = now + LEAST_RETENTION;
     }
 }

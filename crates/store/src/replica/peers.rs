@@ -59,7 +59,7 @@ impl Peers {
             free_bytes,
             capacity_bytes: free_bytes,
             reserve_bytes,
-            overdraft: Overdraft::new(reserve_bytes),
+            overdraft: Overdraft::new(reserve_bytes, free_bytes),
             supported,
         }
     }
@@ -100,15 +100,10 @@ impl Peers {
 
     /// Gives back what writes have used of the reserve, as far as the disks allow. Reports count for `window`.
     pub(crate) fn review_overdraft(&mut self, now: Now, window: Duration) {
-        if !self.overdraft.is_in_use() {
-            return;
-        }
         let is_short = |report: &Report| report.spare_bytes == 0 && now.time.since(report.at) < window;
-        if self.spare_bytes() == 0 || self.reports.values().any(is_short) {
-            self.overdraft.review(now.time, self.free_bytes);
-        } else {
-            self.overdraft.end_shortage();
-        }
+        let is_short_here = self.spare_bytes() == 0;
+        self.overdraft
+            .review(now.time, self.free_bytes, || is_short_here || self.reports.values().any(is_short));
     }
 
     /// Stores the report of a node. Only reports of members are used, and clusters are small, so the table is limited:

@@ -151,7 +151,7 @@ fn the_overdraft_comes_back_only_with_the_space() {
         world.use_overdraft();
         for (free_bytes, accepted) in [(RESERVE - 50_000, 0), (RESERVE, 4)] {
             world.set_free_bytes(free_bytes);
-            world.pass_millis(61_000);
+            (0..6_100).for_each(|_| world.pass(10_000));
             assert_eq!(world.use_overdraft(), accepted);
         }
         // The next shortage begins with all of it.
