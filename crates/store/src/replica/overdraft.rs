@@ -17,6 +17,10 @@ const RESERVE_PART: u64 = 8;
 /// ones that clean up after them.
 const WRITE_PART: u64 = 4;
 
+/// The overdrafts of all leaders may end up on one disk. In a larger cluster, each is smaller, so that together they are as
+/// large as those of this many members.
+const WHOLE_OVERDRAFTS: usize = 3;
+
 /// The overdraft of one node, which all ranges that it leads share.
 #[derive(Debug)]
 pub(crate) struct Overdraft {
@@ -40,8 +44,9 @@ impl Overdraft {
         }
     }
 
-    /// Takes space for a write, and returns whether there was enough.
-    pub(crate) fn take(&self, bytes: u64) -> bool {
+    /// Takes space for a write, and returns whether there was enough. `leaders` is how many nodes may lead ranges.
+    pub(crate) fn take(&self, bytes: usize, leaders: usize) -> bool {
+        let bytes = (bytes as u64).saturating_mul(leaders.div_ceil(WHOLE_OVERDRAFTS) as u64);
         let add = |used: u64| (bytes <= (self.limit_bytes - used) / WRITE_PART).then(|| used + bytes);
         self.used_bytes.try_update(Relaxed, Relaxed, add).is_ok() || planted(Canary::OverdraftUnlimited)
     }
@@ -61,5 +66,19 @@ impl Overdraft {
             return;
         }
         self.review_due = now + LEAST_RETENTION;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_members_of_a_large_cluster_get_less_each() {
+        let accepted = |leaders| {
+            let overdraft = Overdraft::new(800_000, 0);
+            (0..).take_while(|_| overdraft.take(100, leaders)).count()
+        };
+        assert_eq!([1, 3, 30].map(accepted), [997, 997, 97]);
     }
 }

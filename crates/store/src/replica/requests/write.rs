@@ -365,8 +365,9 @@ impl Replica {
         context: &Context<'_, L, E>,
         overdraft_bytes: Option<usize>,
     ) -> Result<(), RequestError> {
+        let leaders = || context.system.map_or(1, |system| system.group.configuration().members.len().max(1));
         match (self.check_space(context), overdraft_bytes) {
-            (Err(_), Some(bytes)) if context.peers.overdraft.take(bytes as u64) => Ok(()),
+            (Err(_), Some(bytes)) if context.peers.overdraft.take(bytes, leaders()) => Ok(()),
             (checked, _) => checked,
         }
     }
