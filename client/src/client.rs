@@ -188,6 +188,7 @@ impl Client {
 
     /// Atomically deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that the range
     /// includes the last key. The keys of SQL, which begin with `\xffsql/`, are left out unless `start` is one of them.
+    /// So if you delete the pages of a scan one by one, skip those keys yourself.
     ///
     /// # Errors
     /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default). Delete them in several calls, each

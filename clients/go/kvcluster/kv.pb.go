@@ -1862,7 +1862,8 @@ func (x *DeleteOperation) GetKey() []byte {
 	return nil
 }
 
-// Deletes all keys in a range.
+// Deletes all keys in a range. The keys of SQL, which begin with "\xffsql/", are left out unless `start` is one of them.
+// A range that goes on beyond the keys that are left out counts as two operations.
 type DeleteRangeOperation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Start of the range (inclusive). Empty: the range starts at the first key.
@@ -1933,6 +1934,10 @@ type WriteRequest struct {
 	// at least in the range of the conflict. These claims last for about a heartbeat, 100 ms by default. Use
 	// Kv.ReleaseClaims if you give up. Needs `priority`.
 	ClaimsOnConflict bool `protobuf:"varint,5,opt,name=claims_on_conflict,json=claimsOnConflict,proto3" json:"claims_on_conflict,omitempty"`
+	// For kv-sql: the write stores a little in order to free more, as dropping a table does. While disks are low on space,
+	// such writes may use a small part of the reserve, and then get `disk_reserve` like any other. It may set only keys of
+	// SQL, and without a TTL. A write that only deletes does not need this.
+	FreesSpace bool `protobuf:"varint,6,opt,name=frees_space,json=freesSpace,proto3" json:"frees_space,omitempty"`
 	// Reserved. Must be empty.
 	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2000,6 +2005,13 @@ func (x *WriteRequest) GetPriority() *Priority {
 func (x *WriteRequest) GetClaimsOnConflict() bool {
 	if x != nil {
 		return x.ClaimsOnConflict
+	}
+	return false
+}
+
+func (x *WriteRequest) GetFreesSpace() bool {
+	if x != nil {
+		return x.FreesSpace
 	}
 	return false
 }
@@ -5834,7 +5846,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\">\n" +
 	"\x14DeleteRangeOperation\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\fR\x03end\"\xaf\x02\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\"\xd0\x02\n" +
 	"\fWriteRequest\x127\n" +
 	"\n" +
 	"conditions\x18\x01 \x03(\v2\x17.kvcluster.v1.ConditionR\n" +
@@ -5844,7 +5856,9 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"operations\x12/\n" +
 	"\aattempt\x18\x03 \x01(\v2\x15.kvcluster.v1.AttemptR\aattempt\x122\n" +
 	"\bpriority\x18\x04 \x01(\v2\x16.kvcluster.v1.PriorityR\bpriority\x12,\n" +
-	"\x12claims_on_conflict\x18\x05 \x01(\bR\x10claimsOnConflict\x12\x1a\n" +
+	"\x12claims_on_conflict\x18\x05 \x01(\bR\x10claimsOnConflict\x12\x1f\n" +
+	"\vfrees_space\x18\x06 \x01(\bR\n" +
+	"freesSpace\x12\x1a\n" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x81\x01\n" +
 	"\rWriteResponse\x128\n" +
 	"\afailure\x18\x01 \x01(\v2\x1e.kvcluster.v1.ConditionFailureR\afailure\x12\x1c\n" +

@@ -76,6 +76,8 @@ type KvClient interface {
 	// Deletes a key.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
+	// The keys of SQL, which begin with "\xffsql/", are left out unless the start of the range is one of them. So
+	// if you delete the pages of a scan one by one, skip those keys yourself.
 	DeleteRange(ctx context.Context, in *DeleteRangeRequest, opts ...grpc.CallOption) (*DeleteRangeResponse, error)
 	// Returns one page of the keys in a range, in ascending or descending order.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
@@ -380,6 +382,8 @@ type KvServer interface {
 	// Deletes a key.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
+	// The keys of SQL, which begin with "\xffsql/", are left out unless the start of the range is one of them. So
+	// if you delete the pages of a scan one by one, skip those keys yourself.
 	DeleteRange(context.Context, *DeleteRangeRequest) (*DeleteRangeResponse, error)
 	// Returns one page of the keys in a range, in ascending or descending order.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)

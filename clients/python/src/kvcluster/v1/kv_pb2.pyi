@@ -889,7 +889,9 @@ Global___DeleteOperation: _TypeAlias = DeleteOperation  # noqa: Y015
 
 @_typing.final
 class DeleteRangeOperation(_message.Message):
-    """Deletes all keys in a range."""
+    """Deletes all keys in a range. The keys of SQL, which begin with "\\xffsql/", are left out unless `start` is one of them.
+    A range that goes on beyond the keys that are left out counts as two operations.
+    """
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -924,11 +926,17 @@ class WriteRequest(_message.Message):
     ATTEMPT_FIELD_NUMBER: _builtins.int
     PRIORITY_FIELD_NUMBER: _builtins.int
     CLAIMS_ON_CONFLICT_FIELD_NUMBER: _builtins.int
+    FREES_SPACE_FIELD_NUMBER: _builtins.int
     KEYSPACE_FIELD_NUMBER: _builtins.int
     claims_on_conflict: _builtins.bool
     """If there is a conflict, the transaction keeps its turn: the keys of its puts and deletes are claimed for its next try,
     at least in the range of the conflict. These claims last for about a heartbeat, 100 ms by default. Use
     Kv.ReleaseClaims if you give up. Needs `priority`.
+    """
+    frees_space: _builtins.bool
+    """For kv-sql: the write stores a little in order to free more, as dropping a table does. While disks are low on space,
+    such writes may use a small part of the reserve, and then get `disk_reserve` like any other. It may set only keys of
+    SQL, and without a TTL. A write that only deletes does not need this.
     """
     keyspace: _builtins.str
     """Reserved. Must be empty."""
@@ -958,11 +966,12 @@ class WriteRequest(_message.Message):
         attempt: Global___Attempt | None = ...,
         priority: Global___Priority | None = ...,
         claims_on_conflict: _builtins.bool = ...,
+        frees_space: _builtins.bool = ...,
         keyspace: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["attempt", b"attempt", "priority", b"priority"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["attempt", b"attempt", "claims_on_conflict", b"claims_on_conflict", "conditions", b"conditions", "keyspace", b"keyspace", "operations", b"operations", "priority", b"priority"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["attempt", b"attempt", "claims_on_conflict", b"claims_on_conflict", "conditions", b"conditions", "frees_space", b"frees_space", "keyspace", b"keyspace", "operations", b"operations", "priority", b"priority"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

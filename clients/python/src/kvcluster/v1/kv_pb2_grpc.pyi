@@ -63,7 +63,10 @@ class KvStub:
     Delete: _grpc.UnaryUnaryMultiCallable[_kv_pb2.DeleteRequest, _kv_pb2.DeleteResponse]
     """Deletes a key."""
     DeleteRange: _grpc.UnaryUnaryMultiCallable[_kv_pb2.DeleteRangeRequest, _kv_pb2.DeleteRangeResponse]
-    """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000."""
+    """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
+    The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
+    if you delete the pages of a scan one by one, skip those keys yourself.
+    """
     Scan: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ScanRequest, _kv_pb2.ScanResponse]
     """Returns one page of the keys in a range, in ascending or descending order."""
     Write: _grpc.UnaryUnaryMultiCallable[_kv_pb2.WriteRequest, _kv_pb2.WriteResponse]
@@ -153,7 +156,10 @@ class KvAsyncStub(KvStub):
     Delete: _aio.UnaryUnaryMultiCallable[_kv_pb2.DeleteRequest, _kv_pb2.DeleteResponse]  # type: ignore[assignment]
     """Deletes a key."""
     DeleteRange: _aio.UnaryUnaryMultiCallable[_kv_pb2.DeleteRangeRequest, _kv_pb2.DeleteRangeResponse]  # type: ignore[assignment]
-    """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000."""
+    """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
+    The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
+    if you delete the pages of a scan one by one, skip those keys yourself.
+    """
     Scan: _aio.UnaryUnaryMultiCallable[_kv_pb2.ScanRequest, _kv_pb2.ScanResponse]  # type: ignore[assignment]
     """Returns one page of the keys in a range, in ascending or descending order."""
     Write: _aio.UnaryUnaryMultiCallable[_kv_pb2.WriteRequest, _kv_pb2.WriteResponse]  # type: ignore[assignment]
@@ -270,7 +276,10 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         request: _kv_pb2.DeleteRangeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_kv_pb2.DeleteRangeResponse, _abc.Awaitable[_kv_pb2.DeleteRangeResponse]]:
-        """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000."""
+        """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
+        The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
+        if you delete the pages of a scan one by one, skip those keys yourself.
+        """
 
     @_abc_1.abstractmethod
     def Scan(
