@@ -20,6 +20,7 @@ macro_rules! contents {
 mod binder;
 mod expr;
 mod link;
+mod long_insert;
 mod names;
 mod parse;
 mod query;
@@ -39,8 +40,9 @@ use sql_plan::{Expr, Relation, Statement, ViewRules};
 use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
+pub use crate::long_insert::LaterRows;
 pub use crate::names::{relation_name, type_name};
-pub use crate::parse::{Parsed, parse, tokens};
+pub use crate::parse::{Parsed, parse, split, tokens};
 use crate::query::Usage;
 
 /// Binds a `SELECT`, `INSERT`, `UPDATE` or `DELETE`. The types of parameters that are `unknown` or not listed are

@@ -18,14 +18,7 @@ pub struct Parsed {
 /// Parses any number of statements.
 pub fn parse(text: &str) -> Result<Vec<Parsed>> {
     // The C library watches its own stack, and the decoder of its output stops at 100 nested messages.
-    let tree = pg_query::parse(text, ParserOptions::DEFAULT).map_err(|error| match error {
-        pg_query::Error::Parse(message) => rejection(message, text),
-        pg_query::Error::Decode(_) => too_deep(),
-        pg_query::Error::Conversion(_) => {
-            error!(CHARACTER_NOT_IN_REPERTOIRE, "invalid byte sequence for encoding \"UTF8\": 0x00")
-        }
-        other => Error::internal(other),
-    })?;
+    let tree = pg_query::parse(text, ParserOptions::DEFAULT).map_err(|error| failure(error, text))?;
     let statements = tree.protobuf.stmts.into_iter().filter_map(|statement| {
         let start = usize::try_from(statement.stmt_location).unwrap_or(0);
         let length = usize::try_from(statement.stmt_len).ok().filter(|length| *length > 0);
@@ -35,6 +28,27 @@ pub fn parse(text: &str) -> Result<Vec<Parsed>> {
         })
     });
     Ok(statements.collect())
+}
+
+/// Checks the syntax of a text, and returns where its statements are. That takes far less memory than [`parse`].
+pub fn split(text: &str) -> Result<Vec<Range<usize>>> {
+    let statements = pg_query::split_with_parser(text).map_err(|error| failure(error, text))?;
+    let span = |statement: &str| {
+        let start = statement.as_ptr().addr() - text.as_ptr().addr();
+        start..start + statement.len()
+    };
+    Ok(statements.into_iter().map(span).collect())
+}
+
+fn failure(error: pg_query::Error, text: &str) -> Error {
+    match error {
+        pg_query::Error::Parse(message) | pg_query::Error::Split(message) => rejection(message, text),
+        pg_query::Error::Decode(_) => too_deep(),
+        pg_query::Error::Conversion(_) => {
+            error!(CHARACTER_NOT_IN_REPERTOIRE, "invalid byte sequence for encoding \"UTF8\": 0x00")
+        }
+        other => Error::internal(other),
+    }
 }
 
 /// Splits a text into tokens, which include its comments.
@@ -125,6 +139,7 @@ mod tests {
         let text = "select 1; ; select 2";
         let texts: Vec<_> = parse(text).unwrap().into_iter().map(|it| text[it.span].trim()).collect();
         assert_eq!(texts, ["select 1", "select 2"]);
+        assert!(split(text).unwrap().into_iter().map(|span| text[span].trim()).eq(texts));
     }
 
     #[test]

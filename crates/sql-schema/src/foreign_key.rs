@@ -117,8 +117,10 @@ impl Change<'_> {
             FOREIGN_KEY_VIOLATION,
             "insert or update on table \"{}\" violates foreign key constraint \"{}\"", table.name, key.name
         );
-        let violation =
-            violation.in_table(&self.draft.schema(table.schema)?.name, &table.name).in_constraint(&key.name);
+        let violation = violation
+            .in_table(&self.draft.schema(table.schema)?.name, &table.name)
+            .in_constraint(&key.name)
+            .in_routine("ri_ReportViolation");
         let types = key
             .columns
             .iter()

@@ -14,6 +14,7 @@ mod inputs;
 mod jobs;
 mod large_values;
 mod literals;
+mod parsing;
 mod portal;
 mod role;
 mod scope;

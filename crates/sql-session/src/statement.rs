@@ -8,19 +8,11 @@ use pg_query::protobuf::{Node, TransactionStmtKind};
 use sql_catalog::SearchPath;
 use sql_plan::{Plan, Statement};
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Error, Reservation, Result, Type, bail};
+use sql_types::{Budget, Error, Reservation, Result, Type, error};
 
-use crate::reserve;
+use crate::parsing;
 use crate::scope::Scope;
 use crate::wire::Column;
-
-/// The most memory that parsing, binding and planning take for a token, and for a byte of the text.
-const TOKEN_BYTES: usize = 1536;
-const COPIES_OF_TEXT: usize = 8;
-/// The memory that the scanner takes for a token.
-const SCANNED_TOKEN_BYTES: usize = 64;
-/// Up to this number of tokens, a rough count will do.
-const FEW_TOKENS: usize = 1000;
 
 /// The parse tree of one statement.
 pub(crate) struct Tree {
@@ -36,17 +28,15 @@ pub(crate) struct Tree {
 impl Tree {
     /// Parses any number of statements. The reservation covers binding and planning them too.
     pub fn parse(text: &str, budget: &Budget) -> Result<(Vec<Self>, Reservation)> {
-        let bytes = count_tokens(text, budget)? * TOKEN_BYTES + text.len() * COPIES_OF_TEXT;
-        let memory = reserve(budget, bytes)?;
-        let text = Arc::<str>::from(text);
-        let trees = sql_bind::parse(&text)?.into_iter();
+        let (statements, memory) = parsing::parse(text, budget)?;
+        let (text, bytes) = (Arc::<str>::from(text), memory.bytes());
         let tree = |parsed: sql_bind::Parsed| Self {
             node: parsed.node,
             text: text.clone(),
             span: parsed.span,
             bytes,
         };
-        Ok((trees.map(tree).collect(), memory))
+        Ok((statements.into_iter().map(tree).collect(), memory))
     }
 
     /// Returns the text of the statement alone.
@@ -62,23 +52,6 @@ impl Tree {
         matches!(&self.node.node, Some(NodeEnum::TransactionStmt(statement))
             if matches!(statement.kind(), TransStmtCommit | TransStmtPrepare | TransStmtRollback | TransStmtRollbackTo))
     }
-}
-
-/// Returns at least the number of tokens in a text.
-fn count_tokens(text: &str, budget: &Budget) -> Result<usize> {
-    let is_in_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || !byte.is_ascii();
-    let mut previous = b' ';
-    let starts_token = |byte: &u8| {
-        let continues = is_in_word(std::mem::replace(&mut previous, *byte)) && is_in_word(*byte);
-        !continues && !byte.is_ascii_whitespace()
-    };
-    let at_most = text.bytes().filter(starts_token).count();
-    if at_most <= FEW_TOKENS {
-        return Ok(at_most);
-    }
-    // The words may be in a string, which only the scanner knows.
-    let _memory = reserve(budget, at_most * SCANNED_TOKEN_BYTES + text.len() * COPIES_OF_TEXT)?;
-    Ok(sql_bind::tokens(text).map_or(at_most, |tokens| tokens.len()))
 }
 
 /// The kind of a statement that has a plan.
@@ -238,7 +211,9 @@ pub(crate) fn check_same_result(told: Option<&[Column]>, actual: Option<&[Column
         (told, actual) => told.is_none() && actual.is_none(),
     };
     if !is_same {
-        bail!(FEATURE_NOT_SUPPORTED, "cached plan must not change result type");
+        // By this routine, asyncpg, JDBC and Rails know that they have to prepare the statement again.
+        return Err(error!(FEATURE_NOT_SUPPORTED, "cached plan must not change result type")
+            .in_routine("RevalidateCachedQuery"));
     }
     Ok(())
 }

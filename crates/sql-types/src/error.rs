@@ -47,14 +47,16 @@ pub struct Notice {
     pub column: Option<String>,
     /// The constraint that it is about.
     pub constraint: Option<String>,
+    /// The function of PostgreSQL that reports it. It is set only where clients tell errors apart by that.
+    pub routine: Option<&'static str>,
 }
 
 impl Notice {
     /// Returns a message without further fields.
     pub fn new(severity: Severity, state: SqlState, message: impl Into<String>) -> Self {
         let message = message.into();
-        let (detail, hint, position, context, table, column, constraint) = Default::default();
-        Self { severity, state, message, detail, hint, position, context, table, column, constraint }
+        let (detail, hint, position, context, table, column, constraint, routine) = Default::default();
+        Self { severity, state, message, detail, hint, position, context, table, column, constraint, routine }
     }
 }
 
@@ -106,6 +108,13 @@ impl Error {
         self
     }
 
+    /// Moves its position, which was counted in a text that had byte `from` where the statement has byte `to`.
+    #[must_use]
+    pub fn moved(mut self, from: usize, to: usize) -> Self {
+        self.0.position = self.0.position.map(|position| position.saturating_sub(from) + to);
+        self
+    }
+
     /// Says where in the data of `COPY` it is.
     #[must_use]
     pub fn in_context(mut self, context: String) -> Self {
@@ -131,6 +140,13 @@ impl Error {
     #[must_use]
     pub fn in_constraint(mut self, constraint: &str) -> Self {
         self.0.constraint = Some(constraint.to_owned());
+        self
+    }
+
+    /// Names the function that reports this error in PostgreSQL.
+    #[must_use]
+    pub fn in_routine(mut self, routine: &'static str) -> Self {
+        self.0.routine = Some(routine);
         self
     }
 }

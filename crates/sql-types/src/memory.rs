@@ -80,6 +80,12 @@ pub struct Reservation {
 }
 
 impl Reservation {
+    /// Returns how many bytes it has.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Reserves more bytes, or fails with `53200`.
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
         self.budget.take(bytes, self.bytes)?;

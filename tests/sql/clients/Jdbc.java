@@ -12,6 +12,7 @@ public class Jdbc {
       write(connection);
       read(connection);
       describe(connection.getMetaData());
+      outliveMigration(connection);
     }
   }
 
@@ -105,6 +106,17 @@ public class Jdbc {
     print(metadata.getUDTs(null, "public", "%", null));
     // PostgreSQL has more of these.
     System.out.println(metadata.getCatalogs().next() && metadata.getTypeInfo().next());
+  }
+
+  private static void outliveMigration(Connection connection) throws SQLException {
+    try (PreparedStatement query = connection.prepareStatement("SELECT * FROM authors WHERE id = 1");
+        Statement statement = connection.createStatement()) {
+      for (int n = 1; n <= 6; n++) {
+        query.executeQuery().close();
+      }
+      statement.execute("ALTER TABLE authors ADD prizes int DEFAULT 2");
+      print(query.executeQuery());
+    }
   }
 
   private static void print(ResultSet rows) throws SQLException {

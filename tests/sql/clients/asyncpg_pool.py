@@ -26,6 +26,13 @@ async def use_types(connection: asyncpg.Connection) -> None:
             print(row)
 
 
+async def outlive_a_migration(connection: asyncpg.Connection) -> None:
+    await connection.execute("CREATE TABLE pets AS SELECT 1 AS id")
+    print(await connection.fetch("TABLE pets"))
+    await connection.execute("ALTER TABLE pets ADD legs int DEFAULT 4")
+    print(await connection.fetch("TABLE pets"))
+
+
 async def stop_sessions(observer: asyncpg.Connection) -> None:
     other = await asyncpg.connect()
     pid = other.get_server_pid()
@@ -51,7 +58,7 @@ async def stop_sessions(observer: asyncpg.Connection) -> None:
 
 async def main() -> None:
     async with asyncpg.create_pool(min_size=1, max_size=1) as pool:
-        for use in [use_types, stop_sessions]:
+        for use in [use_types, outlive_a_migration, stop_sessions]:
             async with pool.acquire() as connection:
                 await use(connection)
 

@@ -42,6 +42,12 @@ pub struct Failure {
     pub detail: String,
     /// Where in the data of `COPY` it is.
     pub context: String,
+    /// Where in the statement it is, in characters from 1.
+    pub position: String,
+    /// The schema, the table, the column and the constraint that it is about.
+    pub names: [String; 4],
+    /// The function of the server that has reported it.
+    pub routine: String,
 }
 
 /// Everything up to `ReadyForQuery`.
@@ -183,6 +189,7 @@ impl Connection {
                 b'D' => answer.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
                 b'd' => answer.rows.push(vec![Some(body)]),
                 b'K' => self.key = body,
+                b'R' if body != [0; 4][..] => return Err(io::Error::other("the server asks for a password")),
                 b'C' => answer.tags.push(string(&mut body)),
                 b'E' => answer.failure = Some(failure(body)),
                 b'Z' => return Ok(Answer { status: body.get_u8().into(), ..answer }),
@@ -232,6 +239,12 @@ fn failure(mut body: Bytes) -> Failure {
             b'M' => failure.message = string(&mut body),
             b'D' => failure.detail = string(&mut body),
             b'W' => failure.context = string(&mut body),
+            b'P' => failure.position = string(&mut body),
+            b's' => failure.names[0] = string(&mut body),
+            b't' => failure.names[1] = string(&mut body),
+            b'c' => failure.names[2] = string(&mut body),
+            b'n' => failure.names[3] = string(&mut body),
+            b'R' => failure.routine = string(&mut body),
             _ => drop(string(&mut body)),
         }
     }

@@ -56,6 +56,7 @@ impl Binder<'_> {
             let (ty, from) = (self.describe(ty), self.describe(from));
             error!(DATATYPE_MISMATCH, "column \"{column}\" is of type {ty} but expression is of type {from}")
                 .with_hint("You will need to rewrite or cast the expression.")
+                .in_routine("transformAssignedExpr")
                 .at(location)
         })
     }

@@ -12,6 +12,7 @@ use super::assign::{Source, is_always_generated, position_of};
 use super::returning::Versions;
 use crate::binder::{Binder, Role};
 use crate::expr::{Clause, join_sets};
+use crate::long_insert::each_row;
 use crate::query::{Usage, one_row};
 use crate::stored::{BYTES_PER_NODE, Change};
 use crate::tree::{self, required};
@@ -121,7 +122,7 @@ impl Binder<'_> {
     fn insert_rows(&mut self, nodes: &[Node], layout: &mut Layout<'_>) -> Result<(Relation, Vec<Expr>)> {
         self.level.clause = Clause::Values;
         let mut rows: Vec<Vec<Expr>> = Vec::with_capacity(nodes.len());
-        for node in nodes {
+        let mut bind = |node: &Node| {
             let items = &contents!(node, List)?.items;
             let sources = self.sources(items)?;
             if rows.first().is_some_and(|first| first.len() != sources.len()) {
@@ -132,7 +133,9 @@ impl Binder<'_> {
                 );
             }
             rows.push(self.insert_row(sources, layout)?);
-        }
+            Ok(())
+        };
+        nodes.iter().try_for_each(|node| each_row(node, &mut bind))?;
         let (mut columns, mut values) = (Vec::new(), Vec::new());
         for (position, _) in layout.columns.iter().take(rows.first().map_or(0, Vec::len)) {
             let column = &layout.table.columns[*position];

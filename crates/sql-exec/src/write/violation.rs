@@ -21,14 +21,20 @@ pub(super) fn not_null(
         NOT_NULL_VIOLATION,
         "null value in column \"{name}\" of relation \"{relation}\" violates not-null constraint"
     );
-    in_table(error, table, environment).in_column(name).with_detail(failing_row(table, row, environment))
+    in_table(error, table, environment)
+        .in_routine("ReportNotNullViolationError")
+        .in_column(name)
+        .with_detail(failing_row(table, row, environment))
 }
 
 pub(super) fn check(table: &Table, check: &Check, row: &[Value], environment: &dyn Environment) -> Error {
     let (name, relation) = (&check.name, &table.name);
     let error =
         error!(CHECK_VIOLATION, "new row for relation \"{relation}\" violates check constraint \"{name}\"");
-    in_table(error, table, environment).in_constraint(name).with_detail(failing_row(table, row, environment))
+    in_table(error, table, environment)
+        .in_routine("ExecConstraints")
+        .in_constraint(name)
+        .with_detail(failing_row(table, row, environment))
 }
 
 pub(super) fn unique(table: &Table, index: &Index, row: &[Value], environment: &dyn Environment) -> Error {
@@ -36,6 +42,7 @@ pub(super) fn unique(table: &Table, index: &Index, row: &[Value], environment: &
     let key = key(table, &columns, &project(table, row, &columns), text::quote_identifier, environment);
     let error = error!(UNIQUE_VIOLATION, "duplicate key value violates unique constraint \"{}\"", index.name);
     in_table(error, table, environment)
+        .in_routine("_bt_check_unique")
         .in_constraint(&index.name)
         .with_detail(format!("{key} already exists."))
 }
@@ -52,7 +59,7 @@ pub(super) fn no_parent(reference: &Reference, values: &[Value], environment: &d
         FOREIGN_KEY_VIOLATION,
         "insert or update on table \"{child}\" violates foreign key constraint \"{name}\""
     );
-    in_table(error, &reference.child, environment).in_constraint(name).with_detail(detail)
+    in_foreign_key(error, reference, environment).with_detail(detail)
 }
 
 pub(super) fn still_referenced(
@@ -87,7 +94,13 @@ fn of_parent(
 ) -> Error {
     let key = key(&reference.parent, &reference.key().parent_columns, values, str::to_owned, environment);
     let detail = format!("{key} is {is} from table \"{}\".", reference.child.name);
-    in_table(error, &reference.child, environment).in_constraint(&reference.key().name).with_detail(detail)
+    in_foreign_key(error, reference, environment).with_detail(detail)
+}
+
+fn in_foreign_key(error: Error, reference: &Reference, environment: &dyn Environment) -> Error {
+    in_table(error, &reference.child, environment)
+        .in_constraint(&reference.key().name)
+        .in_routine("ri_ReportViolation")
 }
 
 fn in_table(error: Error, table: &Table, environment: &dyn Environment) -> Error {

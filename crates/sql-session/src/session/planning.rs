@@ -119,7 +119,8 @@ impl Session {
         let found = if name.is_empty() { self.state.unnamed.as_ref() } else { self.state.prepared.get(name) };
         found.cloned().ok_or_else(|| match name {
             "" => error!(INVALID_SQL_STATEMENT_NAME, "unnamed prepared statement does not exist"),
-            _ => error!(INVALID_SQL_STATEMENT_NAME, "prepared statement \"{name}\" does not exist"),
+            _ => error!(INVALID_SQL_STATEMENT_NAME, "prepared statement \"{name}\" does not exist")
+                .in_routine("FetchPreparedStatement"),
         })
     }
 

@@ -10,6 +10,7 @@ use super::copy_in::Origin;
 use super::step::{Action, Script, Step};
 use super::{Block, Ending, Session, Started};
 use crate::literals::Lifted;
+use crate::parsing::split_script;
 use crate::portal::{Portal, Progress};
 use crate::reserve;
 use crate::statement::{Command, Tree};
@@ -19,7 +20,8 @@ use crate::wire::{self, Signal};
 enum Meaning {
     /// One statement, with the values of the literals that were lifted out of it.
     One(Command, Vec<Value>),
-    Several(Vec<Tree>),
+    /// Where its statements are.
+    Several(Vec<Range<usize>>),
 }
 
 impl Session {
@@ -33,7 +35,7 @@ impl Session {
             Meaning::One(command, parameters) => {
                 self.simple_statement(command, parameters, true, is_first_try).await
             }
-            Meaning::Several(trees) => self.queue_script(&trees).map(|()| None),
+            Meaning::Several(spans) => self.queue_script(text, &spans).map(|()| None),
         }
     }
 
@@ -46,10 +48,10 @@ impl Session {
         if let Some(Ok(meaning)) = Lifted::new(text).map(|lifted| self.command_for_lifted(&lifted)) {
             return Ok(meaning);
         }
-        let (mut trees, _memory) = Tree::parse(text, &self.identity.budget)?;
-        if trees.len() > 1 {
-            return Ok(Meaning::Several(trees));
+        if let Some(spans) = split_script(text, &self.identity.budget)? {
+            return Ok(Meaning::Several(spans));
         }
+        let (mut trees, _memory) = Tree::parse(text, &self.identity.budget)?;
         let command = trees.pop().map_or(Ok(Command::Empty), |tree| self.compile(tree, None))?;
         Ok(Meaning::One(command, Vec::new()))
     }
@@ -71,14 +73,13 @@ impl Session {
     }
 
     /// Replaces the present step by one for each statement, because a transaction may begin at any of them.
-    fn queue_script(&mut self, trees: &[Tree]) -> Result<()> {
-        let text = trees[0].text.clone();
-        let memory = reserve(&self.identity.budget, text.len() + trees.len() * size_of::<Step>())?;
-        let script = Arc::new(Script { text, _memory: memory });
+    fn queue_script(&mut self, text: &str, spans: &[Range<usize>]) -> Result<()> {
+        let memory = reserve(&self.identity.budget, text.len() + spans.len() * size_of::<Step>())?;
+        let script = Arc::new(Script { text: text.into(), _memory: memory });
         self.log.retract();
-        for (index, tree) in trees.iter().rev().enumerate() {
+        for (index, span) in spans.iter().rev().enumerate() {
             let action =
-                Action::Statement { script: script.clone(), span: tree.span.clone(), is_last: index == 0 };
+                Action::Statement { script: script.clone(), span: span.clone(), is_last: index == 0 };
             self.queue.push_front(Step::new(action, self.statement_time));
         }
         Ok(())

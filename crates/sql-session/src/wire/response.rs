@@ -164,6 +164,7 @@ fn put_notice(out: &mut Vec<u8>, severity: &str, notice: &Notice, position: Opti
         (b't', notice.table.as_ref().map(|(_, table)| table.as_str())),
         (b'c', notice.column.as_deref()),
         (b'n', notice.constraint.as_deref()),
+        (b'R', notice.routine),
     ];
     for (code, text) in fields {
         if let Some(text) = text {

@@ -38,7 +38,9 @@ pub fn parse(text: &str, ty: Type, context: Context<'_>) -> Result<Value> {
         Scalar::Char => Value::from_char(bytes::parse_char(text)),
         Scalar::Bytea => Value::Bytea(bytes::parse_bytea(text)?.into()),
         Scalar::Inet | Scalar::Cidr => Network::parse(text, ty.scalar)?.value(),
-        Scalar::Uuid => Value::Uuid(bytes::parse_uuid(text).ok_or_else(|| invalid("uuid", text))?),
+        Scalar::Uuid => Value::Uuid(
+            bytes::parse_uuid(text).ok_or_else(|| invalid("uuid", text).in_routine("string_to_uuid"))?,
+        ),
         Scalar::Date => Value::Date(Date::parse(text, context)?),
         Scalar::Time => Value::Time(Time::parse(text, context)?),
         Scalar::Timestamp => Value::Timestamp(Timestamp::parse(text, context)?),

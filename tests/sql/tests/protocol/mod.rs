@@ -1,5 +1,6 @@
 //! The protocol, compared with PostgreSQL's message by message.
 
+mod errors;
 pub mod script;
 
 use sql_tests::{Gateway, Postgres};
