@@ -20,8 +20,9 @@ Examples:
   kv-sql --listen 127.0.0.1:5433            use another port
   kv-sql --endpoints kv-1:7400,kv-2:7400    serve another cluster
 
-Without --server-cert-file, kv-sql listens only on loopback and asks for no password. A user that is no role is then a
-superuser. With it, clients need TLS, and a role with a password. Any database name leads to the same tables.
+Without --server-cert-file, kv-sql listens only on loopback and asks only for the passwords that are set. Until the first
+role is created, any user is then a superuser. With --server-cert-file, clients need TLS, and a role with a password. Any
+database name leads to the same tables.
 
 Exit codes:
   0     stopped by SIGTERM or SIGINT
@@ -42,9 +43,12 @@ pub struct Args {
     /// PEM file with the key of that certificate
     #[arg(long, value_name = "FILE", env = "KV_SQL_SERVER_KEY_FILE", requires = "server_cert_file")]
     server_key_file: Option<PathBuf>,
-    /// Create the superuser "admin" with the password in this file, and follow changes of the file
+    /// Create the superuser "admin" with the password in this file, and set the password again when the file changes
     #[arg(long, value_name = "FILE", env = "KV_SQL_ADMIN_PASSWORD_FILE", value_hint = ValueHint::FilePath)]
     pub admin_password_file: Option<PathBuf>,
+    /// Let the superuser "postgres" in without a password although another superuser has one, to replace a lost password
+    #[arg(long, env = "KV_SQL_TRUST_POSTGRES", value_parser = BoolishValueParser::new(), conflicts_with = "server_cert_file")]
+    pub trust_postgres: bool,
     /// Serve /metrics, /livez and /readyz at this address
     #[arg(long, value_name = "ADDRESS", env = "KV_SQL_HTTP_LISTEN", value_parser = address)]
     pub http_listen: Option<SocketAddr>,

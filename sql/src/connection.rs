@@ -35,6 +35,8 @@ pub struct Shared {
     pub database: Database,
     /// If present, clients need TLS and a password.
     pub certificates: Option<Arc<tls::Server>>,
+    /// Whether the built-in superuser may log in although another superuser has a password.
+    pub trusts_postgres: bool,
     /// Gives users that do not exist a salt that lasts, like those of real ones.
     pub secret: Vec<u8>,
     pub budget: Budget,

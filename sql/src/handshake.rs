@@ -4,7 +4,7 @@ use bytes::{Buf, BufMut, Bytes};
 use sql_catalog::Role;
 use sql_session::Login;
 use sql_types::{Error, Result, bail, error, text};
-use tls::Stream;
+use tls::{Acceptor, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -63,34 +63,32 @@ pub async fn greet(
     socket: TcpStream,
     certificates: Option<&tls::Server>,
 ) -> Result<(Socket, Result<Greeting>)> {
-    let accept = async |certificates: &tls::Server, socket| {
-        certificates
-            .current()
-            .clients
-            .accept(socket)
-            .await
-            .map_err(|error| error!(CONNECTION_FAILURE, "TLS has failed: {error}"))
+    // The login is bound to this certificate, even if it is renewed meanwhile.
+    let loaded = certificates.map(tls::Server::current);
+    let acceptor = loaded.as_ref().map(|loaded| &loaded.clients);
+    let accept = async |acceptor: &Acceptor, socket| {
+        acceptor.accept(socket).await.map_err(|error| error!(CONNECTION_FAILURE, "TLS has failed: {error}"))
     };
     // With `sslnegotiation=direct`, a client begins with TLS.
-    let mut stream = match certificates {
-        Some(certificates) => accept(certificates, socket).await?,
+    let mut stream = match acceptor {
+        Some(acceptor) => accept(acceptor, socket).await?,
         None => Stream::Plain(socket),
     };
     loop {
         let mut packet = match packet(&mut stream).await {
             Ok(packet) => packet,
-            Err(error) => return Ok((Socket::new(stream), Err(error))),
+            Err(error) => return Ok((Socket::new(stream, acceptor), Err(error))),
         };
-        stream = match ((packet.get_u16(), packet.get_u16()), stream, certificates) {
-            ((SPECIAL, TLS), Stream::Plain(mut socket), Some(certificates)) => {
+        stream = match ((packet.get_u16(), packet.get_u16()), stream, acceptor) {
+            ((SPECIAL, TLS), Stream::Plain(mut socket), Some(acceptor)) => {
                 socket.write_all(b"S").await.map_err(|_| disconnected())?;
-                accept(certificates, socket).await?
+                accept(acceptor, socket).await?
             }
             ((SPECIAL, TLS | GSSAPI), Stream::Plain(mut socket), _) => {
                 socket.write_all(b"N").await.map_err(|_| disconnected())?;
                 Stream::Plain(socket)
             }
-            (version, stream, _) => return Ok((Socket::new(stream), greeting(version, packet))),
+            (version, stream, _) => return Ok((Socket::new(stream, acceptor), greeting(version, packet))),
         };
     }
 }

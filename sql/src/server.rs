@@ -118,6 +118,11 @@ impl Service {
         budget: Budget,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
+        if args.trust_postgres {
+            tracing::warn!(
+                "every user of this machine can log in as the superuser postgres, without a password"
+            );
+        }
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
         let store = Arc::new(ClusterStore::new(args.cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
@@ -143,6 +148,7 @@ impl Service {
             gateway,
             database,
             certificates,
+            trusts_postgres: args.trust_postgres,
             secret: args.secret()?,
             budget,
             registry,

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use futures_util::FutureExt;
 use sql_types::{Error, Result, error};
-use tls::Stream;
+use tls::{Acceptor, Stream};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -27,11 +27,19 @@ struct Shared {
     stream: Stream,
     /// How many bytes TLS has taken, but not yet passed on.
     unflushed: usize,
+    /// The hash of the certificate that the client has seen, if a login can be bound to that.
+    end_point: Option<Vec<u8>>,
 }
 
 impl Socket {
-    pub fn new(stream: Stream) -> Self {
-        Self(Arc::new(Mutex::new(Shared { stream, unflushed: 0 })))
+    pub fn new(stream: Stream, certificate: Option<&Acceptor>) -> Self {
+        let end_point =
+            certificate.filter(|_| !matches!(stream, Stream::Plain(_))).and_then(Acceptor::end_point_hash);
+        Self(Arc::new(Mutex::new(Shared { stream, unflushed: 0, end_point })))
+    }
+
+    pub fn end_point(&self) -> Option<Vec<u8>> {
+        lock(&self.0).end_point.clone()
     }
 
     /// Has the present runtime poll it from now on, in place of the one that has accepted it.
@@ -52,7 +60,7 @@ impl Socket {
 
     /// Sends the start of `bytes`, and returns its length. Until it is ready, each call must begin with the same bytes.
     pub fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
-        let Shared { stream, unflushed } = &mut *lock(&self.0);
+        let Shared { stream, unflushed, .. } = &mut *lock(&self.0);
         if *unflushed == 0 {
             *unflushed =
                 ready!(Pin::new(&mut *stream).poll_write(context, bytes)).map_err(|_| disconnected())?;

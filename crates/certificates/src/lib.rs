@@ -2,12 +2,14 @@
 //! tests. Also reads those that others have made.
 
 mod about;
+mod binding;
 mod chain;
 pub mod files;
 mod folder;
 mod pem;
 
 pub use about::{ANY_MEMBER, About, Role, member_name};
+pub use binding::end_point_hash;
 pub use chain::{Chain, Date, Flaw, Usage};
 pub use folder::{Folder, FolderError};
 pub use pem::{Unreadable, tidy};

@@ -1,4 +1,6 @@
-//! The server's side of SCRAM-SHA-256 (RFC 7677), without channel binding. The caller supplies all random numbers.
+//! The server's side of SCRAM-SHA-256 (RFC 7677), with and without channel binding. The caller supplies all random numbers.
+
+mod saslprep;
 
 use std::fmt::{self, Display, Formatter};
 use std::num::NonZeroU32;
@@ -8,8 +10,10 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq;
 
-/// The name of the mechanism.
-pub const MECHANISM: &str = "SCRAM-SHA-256";
+/// The name of the mechanism without channel binding.
+const MECHANISM: &str = "SCRAM-SHA-256";
+/// The name of the one with it.
+const BOUND_MECHANISM: &str = "SCRAM-SHA-256-PLUS";
 /// As many as PostgreSQL takes.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
 const SALT_BYTES: usize = 16;
@@ -44,9 +48,7 @@ impl Verifier {
     /// Returns the verifier of a password.
     #[must_use]
     pub fn new(password: &str, salt: [u8; SALT_BYTES]) -> Self {
-        // Clients also take a password as it is if it cannot be normalized.
-        let (password, mut salted) =
-            (stringprep::saslprep(password).unwrap_or(password.into()), Key::default());
+        let (password, mut salted) = (saslprep::prepare(password), Key::default());
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ITERATIONS, &salt, password.as_bytes(), &mut salted);
         let (stored_key, server_key) = (hash(&sign(&salted, b"Client Key")), sign(&salted, b"Server Key"));
         Self { iterations: ITERATIONS, salt: salt.into(), stored_key, server_key }
@@ -91,10 +93,40 @@ impl Display for Verifier {
 /// Why an exchange has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Refusal {
-    /// A message is not one of SCRAM, or asks for channel binding.
+    /// A message is not one of SCRAM, or asks for something that was not offered.
     Malformed,
+    /// The client could bind the channel, but has not seen that the server offers that.
+    Downgraded,
+    /// The client has seen another certificate than that of the server.
+    OtherChannel,
     /// The client does not know the password.
     WrongPassword,
+}
+
+/// What a server offers on one connection.
+#[derive(Clone, Copy)]
+pub struct Offer<'a> {
+    /// The hash of the server's certificate for `tls-server-end-point` (RFC 5929), if the channel can be bound.
+    pub end_point: Option<&'a [u8]>,
+}
+
+impl Offer<'_> {
+    /// Returns the names of the mechanisms, the better one first.
+    #[must_use]
+    pub fn mechanisms(self) -> &'static [&'static str] {
+        if self.end_point.is_some() { &[BOUND_MECHANISM, MECHANISM] } else { &[MECHANISM] }
+    }
+
+    /// Returns the data that binds the channel, for the mechanism and the flag that a client has chosen.
+    fn binding(&self, mechanism: &str, flag: &str) -> Result<&[u8], Refusal> {
+        match (mechanism, flag, self.end_point) {
+            (BOUND_MECHANISM, "p=tls-server-end-point", Some(hash)) => Ok(hash),
+            // With `y`, the client could bind the channel, and believes that the server cannot.
+            (MECHANISM, "y", Some(_)) => Err(Refusal::Downgraded),
+            (MECHANISM, "n" | "y", _) => Ok(&[]),
+            _ => Err(Refusal::Malformed),
+        }
+    }
 }
 
 /// An exchange that waits for the client's proof.
@@ -102,21 +134,27 @@ pub struct Exchange {
     verifier: Verifier,
     /// The first two messages, which both sides sign.
     transcript: String,
-    /// What the client's last message has to begin with.
-    expected: String,
+    /// The attributes `c` and `r` that the client's last message has to begin with.
+    channel: String,
+    nonce: String,
+    is_bound: bool,
 }
 
 impl Exchange {
-    /// Takes the client's first message, and returns the answer. The `nonce` must be random, printable and without commas.
+    /// Takes the mechanism that the client has chosen and its first message, and returns the answer. The `nonce` must be
+    /// random, printable and without commas.
     ///
     /// # Errors
-    /// The message is malformed.
-    pub fn begin(verifier: Verifier, message: &str, nonce: &str) -> Result<(Self, String), Refusal> {
-        // With `y`, the client could bind the channel, and has seen that the server cannot.
-        let (header, bare) = message
-            .split_at_checked(3)
-            .filter(|(header, _)| ["n,,", "y,,"].contains(header))
-            .ok_or(Refusal::Malformed)?;
+    /// The message is malformed, or does not fit the offer.
+    pub fn begin(
+        verifier: Verifier,
+        offer: Offer<'_>,
+        mechanism: &str,
+        message: &str,
+        nonce: &str,
+    ) -> Result<(Self, String), Refusal> {
+        let (flag, bare) = message.split_once(",,").ok_or(Refusal::Malformed)?;
+        let binding = offer.binding(mechanism, flag)?;
         // The name of the user is that in the first message of the connection.
         let mut attributes = bare.split(',');
         let of_client = attributes
@@ -125,19 +163,25 @@ impl Exchange {
             .and_then(|_| attributes.next()?.strip_prefix("r="));
         let nonce = [of_client.ok_or(Refusal::Malformed)?, nonce].concat();
         let answer = format!("r={nonce},s={},i={}", BASE64.encode(&verifier.salt), verifier.iterations);
-        let expected = format!("c={},r={nonce},", BASE64.encode(header));
-        Ok((Self { verifier, transcript: format!("{bare},{answer}"), expected }, answer))
+        let channel = BASE64.encode([flag.as_bytes(), b",,", binding].concat());
+        let transcript = format!("{bare},{answer}");
+        Ok((Self { verifier, transcript, channel, nonce, is_bound: !binding.is_empty() }, answer))
     }
 
     /// Checks the client's proof, and returns that of the server.
     ///
     /// # Errors
-    /// The message is malformed, or the password is wrong.
+    /// The message is malformed or is for another channel, or the password is wrong.
     pub fn finish(self, message: &str) -> Result<String, Refusal> {
-        let (signed, proof) = message
-            .rsplit_once(",p=")
-            .filter(|_| message.starts_with(&self.expected))
-            .ok_or(Refusal::Malformed)?;
+        let (signed, proof) = message.rsplit_once(",p=").ok_or(Refusal::Malformed)?;
+        let mut attributes = signed.split(',');
+        let [channel, nonce] = ["c=", "r="].map(|name| attributes.next()?.strip_prefix(name));
+        if nonce != Some(self.nonce.as_str()) {
+            return Err(Refusal::Malformed);
+        }
+        if channel != Some(self.channel.as_str()) {
+            return Err(if self.is_bound { Refusal::OtherChannel } else { Refusal::Malformed });
+        }
         let (mut client_key, transcript) =
             (decode_key(proof).ok_or(Refusal::Malformed)?, format!("{},{signed}", self.transcript));
         let Verifier { stored_key, server_key, .. } = self.verifier;
@@ -167,7 +211,7 @@ mod tests {
     }
 
     fn run(verifier: Verifier, first: &str, nonce: &str, last: &str) -> Result<String, Refusal> {
-        Exchange::begin(verifier, first, nonce)?.0.finish(last)
+        Exchange::begin(verifier, Offer { end_point: None }, MECHANISM, first, nonce)?.0.finish(last)
     }
 
     #[test]
@@ -184,6 +228,30 @@ mod tests {
             run(Verifier::impossible("user", b"secret"), FIRST, NONCE, LAST),
             Err(Refusal::WrongPassword)
         );
+    }
+
+    #[test]
+    fn a_bound_channel_cannot_be_replaced_or_talked_away() {
+        let begin = |mechanism, flag: &str| {
+            let (offer, first) = (Offer { end_point: Some(b"ours") }, FIRST.replacen('n', flag, 1));
+            Exchange::begin(verifier("pencil"), offer, mechanism, &first, NONCE).map(|(exchange, _)| exchange)
+        };
+        assert!(begin(MECHANISM, "n").unwrap().finish(LAST).is_ok());
+        for (mechanism, flag, refusal) in [
+            (MECHANISM, "y", Refusal::Downgraded),
+            (MECHANISM, "p=tls-server-end-point", Refusal::Malformed),
+            (BOUND_MECHANISM, "n", Refusal::Malformed),
+            (BOUND_MECHANISM, "y", Refusal::Malformed),
+            (BOUND_MECHANISM, "p=tls-unique", Refusal::Malformed),
+            ("PLAIN", "n", Refusal::Malformed),
+        ] {
+            assert_eq!(begin(mechanism, flag).err(), Some(refusal), "{mechanism} {flag}");
+        }
+        // The proof covers the channel, so that of an unbound exchange does not fit the right channel either.
+        for (hash, refusal) in [("theirs", Refusal::OtherChannel), ("ours", Refusal::WrongPassword)] {
+            let last = LAST.replace("biws", &BASE64.encode(format!("p=tls-server-end-point,,{hash}")));
+            assert_eq!(begin(BOUND_MECHANISM, "p=tls-server-end-point").unwrap().finish(&last), Err(refusal));
+        }
     }
 
     #[test]

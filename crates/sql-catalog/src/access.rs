@@ -34,6 +34,14 @@ pub struct Role {
     pub member_of: BTreeSet<Oid>,
 }
 
+/// The passwords that gateways have taken from the file of the first superuser. They outlast that role, so that a
+/// gateway that restarts does not undo what was done to it.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+pub struct FilePasswords {
+    /// Their verifiers, the latest first.
+    pub verifiers: Vec<String>,
+}
+
 /// A set of privileges. Its bits are stored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 pub struct Privileges(u16);

@@ -26,6 +26,7 @@ pub struct Catalog {
     objects: OrdMap<Oid, Object>,
     schemas: OrdMap<String, Oid>,
     roles: OrdMap<String, Oid>,
+    has_dropped_role: bool,
     relations: Members<(Kind, Oid)>,
     enums: Members<Oid>,
     /// The table of each index, constraint and column.
@@ -101,6 +102,7 @@ impl Catalog {
             objects: OrdMap::new(),
             schemas: OrdMap::new(),
             roles: OrdMap::new(),
+            has_dropped_role: false,
             relations: Members(OrdMap::new()),
             enums: Members(OrdMap::new()),
             parts: OrdMap::new(),
@@ -135,6 +137,17 @@ impl Catalog {
     /// Sets that lock.
     pub fn set_lock(&mut self, lock: Lock) {
         self.lock = Some(Arc::new(lock));
+    }
+
+    /// Returns whether a role has ever been created, even if all have been dropped since.
+    #[must_use]
+    pub fn has_had_roles(&self) -> bool {
+        self.has_dropped_role || !self.roles.is_empty()
+    }
+
+    /// Notes that a role has been dropped.
+    pub fn note_dropped_role(&mut self) {
+        self.has_dropped_role = true;
     }
 
     /// Notes how an enum was committed, before a transaction changes it.

@@ -4,6 +4,7 @@
 //!
 //! | letter | followed by | value |
 //! |---|---|---|
+//! | `a` | | the [`FilePasswords`](crate::FilePasswords) |
 //! | `b` | | nothing: see [`BIRTH`] |
 //! | `c` | the id of an object (4 bytes) | its descriptor; for the id 0, the [`Lock`](crate::Lock) |
 //! | `f` | the id of a table, and the start and the end of some storage ids (4 bytes each) | the sign of life of a load that fills them |
@@ -26,6 +27,8 @@ use crate::{ColumnId, Index, Table};
 /// All keys begin with this. It is not UTF-8, so no key that people type collides with it.
 pub const PREFIX: &[u8] = b"\xffsql/";
 
+/// The key of the passwords that the file of the first superuser has had.
+pub const FILE_PASSWORDS: &[u8] = b"\xffsql/a";
 /// The key of the catalog's version.
 pub const VERSION: &[u8] = b"\xffsql/v";
 /// A key that only the first schema change writes. So its timestamp tells this data from any that replaces it.
@@ -103,6 +106,12 @@ pub fn table_prefix(table: Oid) -> Vec<u8> {
 #[must_use]
 pub fn table_of(key: &[u8]) -> Option<Oid> {
     key.strip_prefix(TABLES)?.first_chunk().copied().map(Oid::from_be_bytes)
+}
+
+/// Returns the [`storage_prefix`] of a key, if it belongs to an index or a view.
+#[must_use]
+pub fn storage_prefix_of(key: &[u8]) -> Option<&[u8]> {
+    key.get(..TABLES.len() + 2 * size_of::<Oid>()).filter(|prefix| prefix.starts_with(TABLES))
 }
 
 /// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.

@@ -12,7 +12,9 @@ pub mod slots;
 mod stored;
 mod table;
 
-pub use access::{Access, EVERYBODY, Privileges, Requirement, Role, SUPERUSER, SUPERUSER_NAME};
+pub use access::{
+    Access, EVERYBODY, FilePasswords, Privileges, Requirement, Role, SUPERUSER, SUPERUSER_NAME,
+};
 pub use build::{Build, JobStatement, Progress, Shadow, Target};
 pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
 pub use lock::Lock;

@@ -4,13 +4,14 @@
 //! if older gateways must not ignore it.
 //!
 //! The built-in schemas exist without being stored. A descriptor with the id of one replaces it, and `null` removes it.
+//! `null` for the id of the built-in superuser says that a role has been dropped.
 
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sql_types::{Error, Oid, Result};
 
-use crate::{Catalog, FIRST_USER_OID, JobStatement, Lock, Object, Progress, keys};
+use crate::{Catalog, FIRST_USER_OID, FilePasswords, JobStatement, Lock, Object, Progress, SUPERUSER, keys};
 
 const FORMAT: u8 = 2;
 
@@ -49,6 +50,18 @@ impl Progress {
     }
 }
 
+impl FilePasswords {
+    /// Returns the value for [`keys::FILE_PASSWORDS`].
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+
+    /// Reads that value.
+    pub fn decode(value: &[u8]) -> Result<Self> {
+        decode(value).ok_or_else(|| Error::corrupt("the history of the password file"))
+    }
+}
+
 impl Lock {
     /// Returns the value for [`keys::LOCK`].
     pub fn encode(&self) -> Result<Bytes> {
@@ -81,6 +94,7 @@ impl Catalog {
         let id = id.ok_or_else(|| Error::corrupt("the key of a descriptor"))?;
         match decode::<Option<Object>>(value) {
             Some(Some(object)) if object.id() == id => self.put(object),
+            Some(None) if id == SUPERUSER => self.note_dropped_role(),
             Some(None) => self.remove(id),
             _ => return Err(Error::corrupt(format!("the descriptor of object {id}"))),
         }

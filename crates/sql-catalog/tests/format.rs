@@ -1,7 +1,7 @@
 //! What existing databases have stored. A change that fails these tests would make them unreadable.
 
 use sql_catalog::{
-    Catalog, JobStatement, Kind, Object, PUBLIC, Privileges, Progress, SearchPath, keys, slots,
+    Catalog, FilePasswords, JobStatement, Kind, Object, PUBLIC, Privileges, Progress, SearchPath, keys, slots,
 };
 use sql_types::{NoNames, Result, SqlState, Value};
 
@@ -67,6 +67,18 @@ fn roles_privileges_and_locks_keep_their_format() {
     );
     catalog.load(&keys::descriptor(0), &stored(lock)).unwrap();
     assert_eq!(catalog.lock().unwrap().encode().unwrap(), stored(lock));
+}
+
+#[test]
+fn dropped_roles_and_file_passwords_keep_their_format() {
+    let mut catalog = Catalog::new();
+    assert!(!catalog.has_had_roles());
+    catalog.load(&keys::descriptor(10), &stored("null")).unwrap();
+    assert!(catalog.has_had_roles());
+
+    let passwords = stored(r#"{"verifiers":["new","old"]}"#);
+    assert_eq!(keys::FILE_PASSWORDS, b"\xffsql/a");
+    assert_eq!(FilePasswords::decode(&passwords).unwrap().encode().unwrap(), passwords);
 }
 
 #[test]

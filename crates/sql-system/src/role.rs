@@ -10,7 +10,7 @@ const DATABASE_OWNER: Oid = 6171;
 /// The roles of PostgreSQL that clients ask for. They have no members.
 const PREDEFINED: [(Oid, &str); 2] = [(DATABASE_OWNER, "pg_database_owner"), (3375, "pg_read_all_stats")];
 
-/// Without passwords, a user who is no role is the built-in superuser, and sees that under their own name.
+/// A user who has connected before there were roles is the built-in superuser, and sees that under their own name.
 fn superuser_name(environment: &dyn Environment) -> &str {
     let user = environment.user();
     let is_alias =

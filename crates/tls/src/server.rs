@@ -218,6 +218,12 @@ impl Acceptor {
         Chain::of_der(&self.identity.cert)
     }
 
+    /// Returns the [hash](certificates::end_point_hash) by which callers bind a login to the certificate that they see.
+    #[must_use]
+    pub fn end_point_hash(&self) -> Option<Vec<u8>> {
+        certificates::end_point_hash(self.identity.cert.first()?)
+    }
+
     /// Returns whether the certificate that callers see has this name.
     #[must_use]
     pub fn has_name(&self, name: &str) -> bool {

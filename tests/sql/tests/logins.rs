@@ -4,14 +4,14 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use certificates::{Authority, Purpose};
-use sql_tests::{Connection, Gateway, program};
+use sql_tests::{Connection, Gateway, Postgres, program};
 use tempfile::TempDir;
 use testing::{Cluster, Signal, wait_until};
 use tokio::process::Command;
 
 struct Site {
     cluster: Cluster,
-    /// It has no certificate, and so asks for no password.
+    /// It has no certificate, and so asks only for the passwords that are set.
     local: Gateway,
     secure: Gateway,
     folder: TempDir,
@@ -54,18 +54,45 @@ impl Site {
         let output = self.command(options, sql).output().await.unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap().trim().to_owned()
     }
+
+    /// Like [`Site::psql`], on a gateway without a certificate.
+    async fn psql_on(&self, gateway: &Gateway, options: &str, sql: &str) -> String {
+        self.psql(&format!("port={} sslmode=disable {options}", gateway.address.port()), sql).await
+    }
+
+    async fn admits_admin(&self, password: &str) -> bool {
+        let printed = self.psql(&format!("user=admin password={password}"), "SHOW is_superuser").await;
+        assert!(printed == "on" || printed.contains("password authentication failed"), "{printed}");
+        printed == "on"
+    }
+
+    /// Writes a password file, and starts a gateway with it.
+    async fn keeper(&self, file: &str, content: impl AsRef<[u8]>) -> Gateway {
+        let file = self.folder.path().join(file);
+        std::fs::write(&file, content).unwrap();
+        Gateway::start(&self.cluster, &["--admin-password-file", file.to_str().unwrap()]).await
+    }
 }
 
 #[tokio::test]
 async fn a_login_takes_tls_and_the_password() {
     let site = Site::start().await;
     let who = "SELECT user, current_setting('ssl'), current_setting('is_superuser')";
-    for options in ["", "require_auth=scram-sha-256", "sslnegotiation=direct", "max_protocol_version=3.2"] {
+    for options in [
+        "",
+        "require_auth=scram-sha-256",
+        "sslnegotiation=direct",
+        "max_protocol_version=3.2",
+        "channel_binding=disable",
+        "channel_binding=require",
+        "channel_binding=require sslnegotiation=direct",
+    ] {
         assert_eq!(site.psql(options, who).await, "app|on|off", "{options}");
     }
     for (options, refusal) in [
         ("sslmode=disable", "requires TLS"),
         ("password=Pässword", "password authentication failed"),
+        ("password=Pässword channel_binding=require", "password authentication failed"),
         ("user=missing", "password authentication failed"),
         ("user=postgres", "password authentication failed"),
         ("user=passwordless", "password authentication failed"),
@@ -75,7 +102,6 @@ async fn a_login_takes_tls_and_the_password() {
         let printed = site.psql(options, who).await;
         assert!(printed.contains(refusal), "{options}: {printed}");
     }
-    assert!(Connection::open_as("team", site.local.address).await.is_err());
 
     assert_eq!(site.psql("", "ALTER ROLE app PASSWORD 'new'").await, "ALTER ROLE");
     assert!(site.psql("", who).await.contains("password authentication failed"));
@@ -102,18 +128,124 @@ async fn large_answers_and_cancel_requests_pass_through_tls() {
 }
 
 #[tokio::test]
+async fn passwords_that_are_set_count_without_a_certificate() {
+    let site = Site::start().await;
+    let who = "SELECT user, current_setting('is_superuser')";
+    for (options, printed) in [
+        ("", "app|off"),
+        ("user=passwordless password=''", "passwordless|off"),
+        ("user=postgres password=''", "postgres|on"),
+        ("password=''", "no password supplied"),
+        ("password=wrong", "password authentication failed"),
+        ("user=team", "not permitted to log in"),
+        ("user=App", "role \"App\" does not exist"),
+    ] {
+        let got = site.psql_on(&site.local, options, who).await;
+        assert!(got.contains(printed), "{options}: {got}");
+    }
+
+    site.local.connect().await.rows("CREATE USER root SUPERUSER PASSWORD 'lost'").await;
+    let refusal = site.psql_on(&site.local, "user=postgres", who).await;
+    assert!(refusal.contains("--trust-postgres"), "{refusal}");
+    let rescuer = Gateway::start(&site.cluster, &["--trust-postgres"]).await;
+    assert!(site.psql_on(&rescuer, "user=App", who).await.contains("does not exist"));
+    rescuer.connect().await.rows("ALTER ROLE root PASSWORD 'new'").await;
+    assert_eq!(site.psql_on(&site.local, "user=root password=new", who).await, "root|on");
+}
+
+#[tokio::test]
+async fn a_dropped_role_does_not_become_a_superuser() {
+    let (cluster, first) = Gateway::with_node(&[]).await;
+    let mut admin = Connection::open_as("anybody", first.address).await.unwrap();
+    admin.rows("CREATE TABLE secrets (id int); CREATE USER shop SUPERUSER").await;
+    let mut shop = Connection::open_as("shop", first.address).await.unwrap();
+    shop.rows("SET ROLE postgres").await;
+    admin.rows("DROP ROLE shop").await;
+    for sql in
+        ["TABLE secrets", "RESET ROLE; TABLE secrets", "CREATE ROLE other", "SET ROLE shop; TABLE secrets"]
+    {
+        assert_eq!(shop.query(sql).await.state(), Some("42501"), "{sql}");
+    }
+    let second = Gateway::start(&cluster, &[]).await;
+    for gateway in [first, second] {
+        let refusal = Connection::open_as("shop", gateway.address).await.unwrap_err();
+        assert_eq!(refusal.to_string(), "role \"shop\" does not exist");
+        gateway.connect().await.rows("TABLE secrets").await;
+    }
+}
+
+/// psql sends what PostgreSQL has derived from a password, so the gateway has to derive the same.
+#[tokio::test]
+async fn passwords_are_normalized_as_by_postgresql() {
+    let (site, postgres) = tokio::join!(Site::start(), Postgres::start());
+    let (mut gateway, mut postgres) = (site.local.connect().await, postgres.connect().await);
+    postgres.rows("CREATE USER app").await;
+    for password in [
+        // These are newer than Unicode 3.2, or prohibited, although their normal forms are not.
+        "pw🈚",
+        "ª\u{1d2c}",
+        "e\u{341}",
+        // These are normalized, mapped to a space, and dropped.
+        "Ⅸe\u{301}",
+        "a\u{a0}\u{200b}b",
+        "a\u{ad}b",
+        "\u{ad}",
+        // Right-to-left text is judged before it is normalized, and by the directions of Unicode 3.2.
+        "\u{fb1d}",
+        "\u{5d0}\u{2122}\u{5d0}",
+        "\u{5d0}\u{2800}\u{ad}\u{5d0}",
+        "\u{5d0}\u{17b4}\u{ad}\u{5d0}",
+        "\u{5d0}\u{ad}1",
+    ] {
+        let set = format!("ALTER ROLE app PASSWORD '{password}'");
+        postgres.rows(&set).await;
+        let verifier =
+            postgres.rows("SELECT rolpassword FROM pg_authid WHERE rolname = 'app'").await.concat();
+        assert!(scram::Verifier::parse(&verifier).unwrap().is_of(password), "{password:?}");
+        gateway.rows(&set).await;
+        assert_eq!(site.psql(&format!("password='{password}'"), "SELECT 1").await, "1", "{password:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_first_superuser_follows_its_file() {
     let site = Site::start().await;
-    let file = site.folder.path().join("password");
-    std::fs::write(&file, "\u{feff}first\r\n").unwrap();
-    let _keeper = Gateway::start(&site.cluster, &["--admin-password-file", file.to_str().unwrap()]).await;
-    let login = async |password| {
-        site.psql(&format!("user=admin dbname=postgres password={password}"), "SHOW is_superuser").await
-    };
-    assert_eq!(login("first").await, "on");
-    std::fs::write(&file, "second").unwrap();
-    wait_until("the password has changed", async || (login("second").await == "on").then_some(())).await;
-    assert!(login("first").await.contains("password authentication failed"));
+    let utf16 = Vec::from_iter("\u{feff}zerö\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+    site.keeper("password", utf16).await;
+    assert!(site.admits_admin("zerö").await);
+    site.keeper("password", "\u{feff}first\r\n").await;
+    assert!(site.admits_admin("first").await);
+    let _keeper = site.keeper("password", "second").await;
+    assert!(site.admits_admin("second").await);
+
+    // A running gateway follows the file even back to an earlier password.
+    std::fs::write(site.folder.path().join("password"), "first").unwrap();
+    wait_until("the password has changed", async || site.admits_admin("first").await.then_some(())).await;
+    assert!(!site.admits_admin("second").await);
+}
+
+#[tokio::test]
+async fn a_restart_does_not_revive_a_password() {
+    let site = Site::start().await;
+    site.keeper("old", "first").await;
+    assert_eq!(
+        site.psql("user=admin password=first", "ALTER ROLE admin PASSWORD 'mine'").await,
+        "ALTER ROLE"
+    );
+    site.keeper("old", "first\n").await;
+    assert!(site.admits_admin("mine").await && !site.admits_admin("first").await);
+
+    // During a rollout, gateways start with either file.
+    site.keeper("new", "second").await;
+    site.keeper("old", "first").await;
+    assert!(site.admits_admin("second").await && !site.admits_admin("first").await);
+
+    site.psql("user=admin password=second", "CREATE USER root SUPERUSER PASSWORD 'pässword'").await;
+    assert_eq!(site.psql("user=root", "DROP ROLE admin").await, "DROP ROLE");
+    site.keeper("new", "second").await;
+    assert!(!site.admits_admin("second").await);
+    site.keeper("new", "third").await;
+    assert!(site.admits_admin("third").await);
 }
 
 #[tokio::test]

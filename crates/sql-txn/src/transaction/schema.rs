@@ -1,7 +1,7 @@
 //! Schema changes. They are writes like any others, and their commit raises the version of the catalog.
 
 use bytes::Bytes;
-use sql_catalog::{Catalog, Object, keys};
+use sql_catalog::{Catalog, FilePasswords, Object, SUPERUSER, keys};
 use sql_types::{Oid, Result};
 
 use super::Transaction;
@@ -29,8 +29,18 @@ impl Transaction {
         Ok(())
     }
 
+    /// Records the passwords of the first superuser's file. Like that role, they can be written while the disks are full.
+    pub fn put_file_passwords(&mut self, passwords: &FilePasswords) -> Result<()> {
+        self.set(keys::FILE_PASSWORDS.into(), Some(passwords.encode()?))
+    }
+
     /// Removes a descriptor.
     pub fn remove_object(&mut self, id: Oid) -> Result<()> {
+        if self.catalog().role(id).is_ok() {
+            // Otherwise the database would look new once its last role is gone, and let any name in as a superuser.
+            self.set(keys::descriptor(SUPERUSER), Object::tombstone(SUPERUSER))?;
+            self.change_catalog(Catalog::note_dropped_role);
+        }
         self.set(keys::descriptor(id), Object::tombstone(id))?;
         self.change_catalog(|catalog| catalog.remove(id));
         Ok(())
