@@ -13,6 +13,7 @@ mod registry;
 mod server;
 mod socket;
 mod store;
+mod throttle;
 mod witness;
 
 use std::io::{IsTerminal, Write};

@@ -16,6 +16,7 @@ use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
+use crate::throttle::{Extent, Throttle};
 use crate::witness::{Version, Witness};
 
 /// By default, most claims have expired after this time, so there is little point in releasing them later.
@@ -34,12 +35,18 @@ pub struct ClusterStore {
     client: Client,
     /// How many operations a write may have. Nodes only tell their limit when a write exceeds it.
     operations: AtomicUsize,
+    throttle: Throttle,
     pub witness: Witness,
 }
 
 impl ClusterStore {
     pub fn new(client: Client) -> Self {
-        Self { client, operations: Limits::default().operations.into(), witness: Witness::default() }
+        Self {
+            client,
+            operations: Limits::default().operations.into(),
+            throttle: Throttle::default(),
+            witness: Witness::default(),
+        }
     }
 
     /// Adopts the nodes' limit, which a write with this many changes has exceeded. If only its conditions did, the next
@@ -60,7 +67,14 @@ impl ClusterStore {
     /// Reads the first page of a scan of `span`.
     async fn page(&self, scan: Scan, span: Span, reverse: bool, at: Option<u64>) -> Result<(Page, Moment)> {
         let scan = if reverse { scan.reverse() } else { scan };
-        let answer = self.reading(at).scan_entries(&scan).await.map_err(sql_error)?;
+        let client = self.reading(at);
+        let answer = self.throttle.read(
+            &span.start,
+            Extent::Page,
+            || client.scan_entries(&scan),
+            |page| page.entries.iter().map(|row| row.key.len() + row.value.len()).sum(),
+        );
+        let answer = answer.await.map_err(sql_error)?;
         self.witness.check()?;
         let rest = answer.resume.map(|resume| match reverse {
             true => Span { end: resume, ..span },
@@ -83,7 +97,14 @@ impl Store for ClusterStore {
         Box::pin(async move {
             let earlier = (at.is_none() && key == keys::VERSION).then(|| self.witness.latest());
             let is_birth = key == keys::BIRTH;
-            let answer = self.reading(at).get_entry(key).await.map_err(sql_error)?;
+            let client = self.reading(at);
+            let answer = self.throttle.read(
+                &key,
+                Extent::Key,
+                || client.get_entry(key.clone()),
+                |found| found.entry.as_ref().map_or(0, |entry| entry.value.len()),
+            );
+            let answer = answer.await.map_err(sql_error)?;
             let (value, written) = answer.entry.map(|found| (found.value, found.version)).unzip();
             if let Some(earlier) = earlier {
                 self.witness.saw(&earlier, Version { value: value.clone(), written });

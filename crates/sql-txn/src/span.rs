@@ -31,6 +31,12 @@ impl Span {
         self.end.split_last() == Some((&0, &self.start))
     }
 
+    /// Returns what remains for a scan whose next key is `next`.
+    #[must_use]
+    pub fn resume_at(self, next: &Bytes, reverse: bool) -> Self {
+        if reverse { Self { end: after(next), ..self } } else { Self { start: next.clone(), ..self } }
+    }
+
     /// Returns the part that a scan has covered when `rest` remains.
     pub(crate) fn before(&self, rest: Option<&Self>, reverse: bool) -> Self {
         match rest {

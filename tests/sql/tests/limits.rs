@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
-use sql_tests::{Connection, Gateway};
+use sql_tests::{Connection, Gateway, Oracle, Protocol};
 use testing::{Cluster, wait_until};
 
 use crate::protocol::script::{converse, encode, encode_all, message};
@@ -79,6 +79,109 @@ async fn large_statements_are_refused_within_the_memory() {
         300
     );
     assert_within_memory(&gateway, "all");
+}
+
+#[tokio::test]
+async fn long_inserts_and_scripts_fit_into_the_memory() {
+    let (_cluster, gateway) = capped().await;
+    let mut connection = gateway.connect().await;
+    connection.rows("CREATE TABLE t (id int PRIMARY KEY, a int, b int)").await;
+    connection.rows(&format!("INSERT INTO t VALUES {}", list(30_000, |n| format!("({n},1,1)")))).await;
+    assert_eq!(connection.rows("SELECT count(*), sum(id) FROM t").await, ["30000|449985000"]);
+    let script = "INSERT INTO t SELECT 1, 1, 1 WHERE false;".repeat(10_000);
+    assert_eq!(connection.query(&script).await.tags.len(), 10_000);
+    assert_within_memory(&gateway, "the script");
+    for sql in [format!("INSERT INTO t VALUES {}", list(200_000, |_| "(1)".into())), script.repeat(8)] {
+        assert_eq!(connection.query(&sql).await.state(), Some("53200"));
+        assert_within_memory(&gateway, &sql);
+    }
+}
+
+/// Such a statement is parsed in pieces, which must not show.
+#[tokio::test]
+async fn a_long_insert_answers_as_on_postgresql() {
+    let oracle = Oracle::start().await;
+    let mut pair = oracle.fresh().await;
+    pair.compare("CREATE TABLE t (id int PRIMARY KEY, s text DEFAULT 'd')", Protocol::Simple).await.unwrap();
+    let rows = list(700, |n| format!("({n}, /* ), */ 'é;)' || {n})"));
+    for end in [
+        "(-1, DEFAULT) RETURNING *",
+        "(1, 'again') ON CONFLICT DO NOTHING RETURNING id; SELECT count(*) FROM t",
+        "(-1, (SELECT 'x')) RETURNING s",
+        "(-1, 'x') ORDER BY 1 LIMIT 2 RETURNING id",
+        "(-1, missing)",
+        "(-1, 'x') RETURNING missing",
+        "(-1, 'x' 'y' +)",
+        "(-1)",
+        "('x', 'y')",
+    ] {
+        let sql = format!("INSERT INTO t VALUES {rows}, {end}");
+        let [expected, got] = pair.answers(&sql, Protocol::Simple).await.map(|answer| {
+            (answer.rows, answer.tags, answer.failure.map(|failure| (failure.message, failure.position)))
+        });
+        assert!(got == expected, "{end}: {:?}, and not {:?}", got.2, expected.2);
+        pair.compare("TRUNCATE t", Protocol::Simple).await.unwrap();
+    }
+}
+
+/// Creates 100 rows of 500 kB, after 100 narrow ones that make the gateway expect more of those.
+async fn create_wide_rows(gateway: &Gateway) {
+    let mut connection = gateway.connect().await;
+    connection.rows("CREATE TABLE w (id int PRIMARY KEY, n int UNIQUE, s text)").await;
+    for first in (0..200).step_by(5) {
+        let row = "g, g, repeat('x', g / 100 * 500000 + g)";
+        connection
+            .rows(&format!("INSERT INTO w SELECT {row} FROM generate_series({first}, {first} + 4) g"))
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn clients_look_up_wide_rows_side_by_side() {
+    let (_cluster, gateway) = capped().await;
+    create_wide_rows(&gateway).await;
+    let joined = "SELECT id, octet_length(s) FROM generate_series(0, 209) g JOIN w ON";
+    let queries = [
+        "SELECT id, octet_length(s) FROM w WHERE n >= 0 ORDER BY n".to_owned(),
+        "SELECT * FROM (SELECT id, octet_length(s) FROM w WHERE n < 200 ORDER BY n DESC LIMIT 999) r ORDER BY 1".to_owned(),
+        format!("SELECT id, octet_length(s) FROM w WHERE id IN ({}) ORDER BY id", list(210, |n| n.to_string())),
+        format!("SELECT id, octet_length(s) FROM w WHERE n IN ({}) ORDER BY n", list(210, |n| n.to_string())),
+        format!("{joined} id = g ORDER BY g"),
+        format!("{joined} n = g ORDER BY g"),
+    ];
+    let expected = Vec::from_iter((0..200).map(|id| format!("{id}|{}", id / 100 * 500_000 + id)));
+    let check =
+        async |sql: &String| assert_eq!(gateway.connect().await.rows(sql).await, expected, "{sql:.99}");
+    join_all(queries.iter().map(check)).await;
+    // Keys repeat, are missing and are NULL.
+    let outer = "SELECT count(*), count(id), sum(octet_length(s) % 500000 - id) \
+        FROM generate_series(1, 60) g LEFT JOIN w ON id = nullif(g % 20, 7) * 5 + 110";
+    assert_eq!(gateway.connect().await.rows(outer).await, ["60|51|0"]);
+    assert_within_memory(&gateway, "the lookups");
+}
+
+#[tokio::test]
+async fn idle_cursors_keep_little_memory() {
+    let (_cluster, gateway) = capped().await;
+    create_wide_rows(&gateway).await;
+    let mut idle = Vec::new();
+    for query in [
+        "SELECT id, s FROM w WHERE n >= 100 ORDER BY n".to_owned(),
+        "SELECT id, s FROM w WHERE id >= 100 ORDER BY id FOR UPDATE".to_owned(),
+        format!("SELECT id, s FROM w WHERE id IN ({}) ORDER BY id", list(100, |n| (100 + n).to_string())),
+        "SELECT id, s FROM generate_series(100, 199) g JOIN w ON id = g".to_owned(),
+    ] {
+        // Each session may use 64 MiB, and all together twice that.
+        let mut connection = gateway.connect().await;
+        connection.rows("BEGIN").await;
+        for cursor in 0..5 {
+            connection.rows(&format!("DECLARE c{cursor} CURSOR FOR {query}; MOVE c{cursor}")).await;
+        }
+        idle.push(connection);
+    }
+    let scan = "SELECT sum(octet_length(s)) FROM w WHERE n >= 100";
+    assert_eq!(gateway.connect().await.rows(scan).await, ["50014950"]);
+    assert_within_memory(&gateway, "the scan");
 }
 
 #[tokio::test]

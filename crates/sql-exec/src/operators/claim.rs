@@ -29,8 +29,9 @@ pub(super) async fn claim(
     })?;
     if state.claimed.is_empty() {
         state.memory.clear();
-        let mut wanted = Vec::new();
+        let (mut wanted, mut bytes) = (Vec::new(), 0);
         while state.claimed.len() < Batch::FIRST_ROWS
+            && bytes < Batch::MAX_BYTES
             && let Some(rows) = &mut state.input
         {
             if !cx.next(input, rows).await? {
@@ -43,7 +44,9 @@ pub(super) async fn claim(
                 }
             }
             let row = cx.save(columns);
-            state.memory.grow(size_of_row(&row))?;
+            let size = size_of_row(&row);
+            state.memory.grow(size)?;
+            bytes += size;
             state.claimed.push_back(row);
         }
         wanted.sort();

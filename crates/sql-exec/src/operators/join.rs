@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use sql_plan::{FullJoin, Lookup, Operator, Var};
 use sql_types::{Reservation, Result, Value};
 
@@ -43,26 +44,36 @@ pub(super) async fn nested_loop(
 struct LookingUp {
     /// `None` once the left side has ended.
     left: Option<Cursor>,
-    /// The rows on the left, each with the position of its key in `found`.
-    waiting: VecDeque<(Row, Option<usize>)>,
+    /// The rows on the left, each with its key.
+    waiting: VecDeque<(Row, Option<Bytes>)>,
+    waiting_memory: Reservation,
+    /// For the first of these rows, the position of the key in `found`.
+    positions: VecDeque<Option<usize>>,
     found: Vec<Option<Stored>>,
+    found_memory: Reservation,
     batch: Batch,
-    memory: Reservation,
 }
 
 pub(super) async fn lookup(lookup: &Lookup, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
     let state = cursor.state_or(|| LookingUp {
         left: Some(Cursor::default()),
         waiting: VecDeque::new(),
+        waiting_memory: cx.budget.reserve(),
+        positions: VecDeque::new(),
         found: Vec::new(),
+        found_memory: cx.budget.reserve(),
         batch: Batch::new(Some(cx.limit(lookup.scan.expected).unwrap_or(32))),
-        memory: cx.budget.reserve(),
     })?;
     loop {
         if state.waiting.is_empty() {
             state.refill(lookup, cx).await?;
         }
-        let Some((row, position)) = state.waiting.pop_front() else { return Ok(false) };
+        if state.positions.is_empty() {
+            state.look_up(lookup, cx).await?;
+        }
+        let Some(((row, _), position)) = state.waiting.pop_front().zip(state.positions.pop_front()) else {
+            return Ok(false);
+        };
         cx.restore(&lookup.columns, row);
         if let Some(stored) = position.and_then(|position| state.found[position].as_ref()) {
             decode(&lookup.scan, stored, cx)?;
@@ -80,8 +91,8 @@ pub(super) async fn lookup(lookup: &Lookup, cursor: &mut Cursor, cx: &mut Contex
 
 impl LookingUp {
     async fn refill(&mut self, lookup: &Lookup, cx: &mut Context<'_>) -> Result<()> {
-        self.memory.clear();
-        let (mut keys, mut positions, mut bytes) = (Vec::new(), BTreeMap::new(), 0);
+        self.waiting_memory.clear();
+        let mut bytes = 0;
         while self.waiting.len() < self.batch.rows
             && bytes < Batch::MAX_BYTES
             && let Some(left) = &mut self.left
@@ -90,21 +101,32 @@ impl LookingUp {
                 self.left = None;
                 break;
             }
-            let position = point_key(&lookup.scan, cx).await?.map(|key| {
-                bytes += key.len();
-                *positions.entry(key).or_insert_with_key(|key| {
+            let key = point_key(&lookup.scan, cx).await?;
+            let row = cx.save(&lookup.columns);
+            bytes += size_of_row(&row) + key.as_ref().map_or(0, Bytes::len);
+            self.waiting.push_back((row, key));
+        }
+        self.waiting_memory.grow(bytes)
+    }
+
+    /// Reads the rows for the first waiting ones: for all, unless the rows turn out to be wide.
+    async fn look_up(&mut self, lookup: &Lookup, cx: &mut Context<'_>) -> Result<()> {
+        let (mut keys, mut known) = (Vec::new(), BTreeMap::new());
+        for (_, key) in self.waiting.iter().take(self.batch.rows) {
+            self.positions.push_back(key.as_ref().map(|key| {
+                *known.entry(key).or_insert_with(|| {
                     keys.push(key.clone());
                     keys.len() - 1
                 })
-            });
-            let row = cx.save(&lookup.columns);
-            bytes += size_of_row(&row);
-            self.waiting.push_back((row, position));
+            }));
         }
-        self.found = read_keys(&lookup.scan, keys, cx).await?;
-        bytes += self.found.iter().flatten().map(|(key, row)| key.len() + row.len()).sum::<usize>();
-        self.batch.grow(self.waiting.len(), bytes);
-        self.memory.grow(bytes)
+        self.found = read_keys(&lookup.scan, &keys, cx).await?;
+        let unread = self.positions.iter().position(|position| *position == Some(self.found.len()));
+        self.positions.truncate(unread.unwrap_or(usize::MAX));
+        let bytes = self.found.iter().flatten().map(|(key, row)| key.len() + row.len()).sum();
+        self.batch.grow(self.positions.len(), bytes);
+        self.found_memory.clear();
+        self.found_memory.grow(bytes)
     }
 }
 

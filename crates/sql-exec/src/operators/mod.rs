@@ -122,6 +122,8 @@ impl Batch {
     const FIRST_ROWS: usize = 128;
     const MAX_ROWS: usize = 1024;
     const MAX_BYTES: usize = 1 << 20;
+    /// The size at which a batch is cut off, because its rows are wider than those before.
+    const CUT_BYTES: usize = 2 * Self::MAX_BYTES;
 
     fn new(expected: Option<usize>) -> Self {
         Self { rows: expected.unwrap_or(Self::FIRST_ROWS).clamp(1, Self::MAX_ROWS) }

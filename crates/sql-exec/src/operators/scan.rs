@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use sql_catalog::keys;
 use sql_plan::Scan;
+use sql_txn::Span;
 use sql_types::{Error, Reservation, Result, Value, key};
 
 use super::ranges::{Target, targets};
@@ -60,39 +61,42 @@ pub(super) async fn point(scan: &Scan, cursor: &mut Cursor, cx: &mut Context<'_>
     Ok(true)
 }
 
-/// Returns the row for each of these keys of the index of a scan.
+/// Returns the row for each of the first of these keys of the index of a scan. It stops early if the rows are wide.
 pub(super) async fn read_keys(
     scan: &Scan,
-    keys: Vec<Bytes>,
+    keys: &[Bytes],
     cx: &mut Context<'_>,
 ) -> Result<Vec<Option<Stored>>> {
     if keys.is_empty() {
         return Ok(Vec::new());
     }
-    let values = cx.transaction.get_many(keys.clone(), cx.scan_mark()).await?;
-    let mut found: Vec<_> = keys.into_iter().zip(values).map(|(key, value)| Some((key, value?))).collect();
-    follow(scan, found.iter_mut().flatten().collect(), cx).await?;
+    let values = cx.transaction.get_first(keys, cx.scan_mark(), Batch::CUT_BYTES).await?;
+    let mut found: Vec<_> = keys.iter().zip(values).map(|(key, value)| Some((key.clone(), value?))).collect();
+    let followed = follow(scan, found.iter_mut().flatten().collect(), cx).await?;
+    let end = (0..found.len()).filter(|position| found[*position].is_some()).nth(followed);
+    found.truncate(end.unwrap_or(usize::MAX));
     Ok(found)
 }
 
-/// Replaces the entries of a secondary index by the rows that they point to. A row of which no column is needed is
-/// not read.
-async fn follow(scan: &Scan, mut entries: Vec<&mut Stored>, cx: &mut Context<'_>) -> Result<()> {
+/// Replaces the first entries of a secondary index by the rows that they point to, and returns how many: all, unless
+/// the rows are wide. A row of which no column is needed is not read.
+async fn follow(scan: &Scan, entries: Vec<&mut Stored>, cx: &mut Context<'_>) -> Result<usize> {
     if scan.secondary.is_none() || entries.is_empty() {
-        return Ok(());
+        return Ok(entries.len());
     }
-    for (key, value) in &mut entries {
-        *key = keys::row_key(&scan.table, scan.index(), key, value, cx.environment.context().names)?;
+    let mut keys = Vec::with_capacity(entries.len());
+    for (key, value) in &entries {
+        keys.push(keys::row_key(&scan.table, scan.index(), key, value, cx.environment.context().names)?);
     }
-    if scan.columns.is_empty() {
-        return Ok(());
+    let rows = match scan.columns.is_empty() {
+        true => vec![Some(Bytes::new()); keys.len()],
+        false => cx.transaction.get_first(&keys, cx.scan_mark(), Batch::CUT_BYTES).await?,
+    };
+    let followed = rows.len();
+    for ((entry, key), row) in entries.into_iter().zip(keys).zip(rows) {
+        *entry = (key, row.ok_or_else(|| Error::corrupt(format!("index \"{}\"", scan.index().name)))?);
     }
-    let keys = entries.iter().map(|(key, _)| key.clone()).collect();
-    let rows = cx.transaction.get_many(keys, cx.scan_mark()).await?;
-    for ((_, value), row) in entries.into_iter().zip(rows) {
-        *value = row.ok_or_else(|| Error::corrupt(format!("index \"{}\"", scan.index().name)))?;
-    }
-    Ok(())
+    Ok(followed)
 }
 
 struct Scanning {
@@ -143,24 +147,18 @@ impl Scanning {
 
     async fn read_page(&mut self, scan: &Scan, cx: &mut Context<'_>) -> Result<()> {
         cx.tick().await;
-        let mut keys = Vec::new();
-        while keys.len() < self.batch.rows
-            && let Some(Target::Key(key)) = self.targets.front()
-        {
-            keys.push(key.clone());
-            self.targets.pop_front();
-        }
-        let rows = if keys.is_empty()
-            && let Some(Target::Span(span)) = self.targets.pop_front()
-        {
-            let mut page = cx.transaction.scan(span, scan.reverse, self.batch.rows, cx.scan_mark()).await?;
-            if let Some(rest) = page.rest {
-                self.targets.push_front(Target::Span(rest));
+        let rows = match self.targets.front() {
+            Some(Target::Span(span)) => self.read_span(span.clone(), scan, cx).await?,
+            _ => {
+                let keys = self.targets.iter().take(self.batch.rows).map_while(|target| match target {
+                    Target::Key(key) => Some(key.clone()),
+                    Target::Span(_) => None,
+                });
+                let keys = Vec::from_iter(keys);
+                let found = read_keys(scan, &keys, cx).await?;
+                self.targets.drain(..found.len());
+                found.into_iter().flatten().collect()
             }
-            follow(scan, page.rows.iter_mut().collect(), cx).await?;
-            page.rows
-        } else {
-            read_keys(scan, keys, cx).await?.into_iter().flatten().collect()
         };
         let bytes = rows.iter().map(|(key, row)| size_of::<Stored>() + key.len() + row.len()).sum();
         self.page_memory.clear();
@@ -168,5 +166,17 @@ impl Scanning {
         self.batch.grow(rows.len(), bytes);
         self.page = rows.into_iter();
         Ok(())
+    }
+
+    /// Reads the start of the first target, and replaces that by what remains of it.
+    async fn read_span(&mut self, span: Span, scan: &Scan, cx: &mut Context<'_>) -> Result<Vec<Stored>> {
+        let mut page =
+            cx.transaction.scan(span.clone(), scan.reverse, self.batch.rows, cx.scan_mark()).await?;
+        let followed = follow(scan, page.rows.iter_mut().collect(), cx).await?;
+        let rest = page.rows.get(followed).map(|(next, _)| span.resume_at(next, scan.reverse)).or(page.rest);
+        page.rows.truncate(followed);
+        self.targets.pop_front();
+        rest.into_iter().for_each(|rest| self.targets.push_front(Target::Span(rest)));
+        Ok(page.rows)
     }
 }

@@ -1,9 +1,10 @@
 //! Reads, which see the snapshot with the transaction's own writes on top.
 
 use std::collections::BTreeMap;
+use std::convert::identity;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use sql_types::Result;
 
 use super::{Mark, Transaction};
@@ -31,15 +32,35 @@ impl Transaction {
 
     /// Reads several keys concurrently, and returns their values in the same order.
     pub async fn get_many(&mut self, keys: Vec<Bytes>, from: Mark) -> Result<Vec<Option<Bytes>>> {
-        let unknown = keys.iter().filter(|key| self.known(key, from).is_none()).cloned().collect();
-        let mut stored = self.get_all_stored(unknown).await?.into_iter();
-        let value = |key: Bytes| {
-            self.known(&key, from).unwrap_or_else(|| {
-                self.this.reads.add(Span::key(key));
-                stored.next().flatten()
-            })
+        self.get_first(&keys, from, usize::MAX).await
+    }
+
+    /// Like [`Transaction::get_many`], but it stops once about `max_bytes` have arrived. It returns the values of the
+    /// first keys, and at least that of one.
+    pub async fn get_first(
+        &mut self,
+        keys: &[Bytes],
+        from: Mark,
+        max_bytes: usize,
+    ) -> Result<Vec<Option<Bytes>>> {
+        let unknown = Vec::from_iter(keys.iter().filter(|key| self.known(key, from).is_none()).cloned());
+        let (mut stored, mut bytes, mut memory) = (vec![None; unknown.len()], 0, self.budget.reserve());
+        self.read_each(unknown, |position, value| {
+            if bytes < max_bytes || position == 0 {
+                let size = value.as_ref().map_or(0, Bytes::len);
+                memory.grow(size)?;
+                bytes += size;
+                stored[position] = Some(value);
+            }
+            Ok(bytes < max_bytes || stored[0].is_none())
+        })
+        .await?;
+        let mut stored = stored.into_iter().map_while(identity);
+        let value = |key: &Bytes| {
+            self.known(key, from)
+                .or_else(|| stored.next().inspect(|_| self.this.reads.add(Span::key(key.clone()))))
         };
-        Ok(keys.into_iter().map(value).collect())
+        Ok(keys.iter().map_while(value).collect())
     }
 
     /// Returns whether each key exists, after all writes so far. It is for keys that must: a later change of their
@@ -74,8 +95,12 @@ impl Transaction {
         }
         unknown.sort_unstable();
         unknown.dedup();
-        let values = self.get_all_stored(unknown.clone()).await?;
-        let found = BTreeMap::from_iter(unknown.into_iter().zip(values.iter().map(Option::is_some)));
+        let mut found = BTreeMap::new();
+        self.read_each(unknown.clone(), |position, value| {
+            found.insert(unknown[position].clone(), value.is_some());
+            Ok(true)
+        })
+        .await?;
         for (key, &is_found) in &found {
             if !(exists && is_found && self.note_expected(key, true)) {
                 self.this.reads.add(Span::key(key.clone()));
@@ -219,23 +244,29 @@ impl Transaction {
         Ok(read.value)
     }
 
-    async fn get_all_stored(&mut self, keys: Vec<Bytes>) -> Result<Vec<Option<Bytes>>> {
-        let mut values = Vec::with_capacity(keys.len());
-        let mut keys = keys.into_iter();
+    /// Reads keys concurrently, and passes each position with its value to `take` as it arrives, until that returns false.
+    async fn read_each(
+        &mut self,
+        keys: Vec<Bytes>,
+        mut take: impl FnMut(usize, Option<Bytes>) -> Result<bool>,
+    ) -> Result<()> {
+        let mut keys = keys.into_iter().enumerate();
         if (self.this.snapshot.is_none() || keys.len() == 1)
-            && let Some(first) = keys.next()
+            && let Some((position, first)) = keys.next()
+            && !take(position, self.get_stored(first).await?)?
         {
-            values.push(self.get_stored(first).await?);
+            return Ok(());
         }
-        let keys = Vec::from_iter(keys.map(|key| (self.timestamp_for(&key), key)));
+        let keys = Vec::from_iter(keys.map(|(position, key)| (position, self.timestamp_for(&key), key)));
         let store = self.database.store();
-        let mut reads = stream::iter(keys).map(|(at, key)| store.get(key, at)).buffered(AT_ONCE).boxed();
-        let mut memory = self.budget.reserve();
-        while let Some(read) = reads.try_next().await? {
-            memory.grow(read.value.as_ref().map_or(0, Bytes::len))?;
-            values.push(read.value);
-        }
-        Ok(values)
+        let reads = stream::iter(keys)
+            .map(|(position, at, key)| store.get(key, at).map_ok(move |read| (position, read)));
+        // In order, the answers that wait for an earlier one would take memory that nobody counts.
+        let mut reads = reads.buffer_unordered(AT_ONCE).boxed();
+        while let Some((position, read)) = reads.try_next().await?
+            && take(position, read.value)?
+        {}
+        Ok(())
     }
 
     async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
