@@ -12,9 +12,9 @@ use crate::reserve;
 const TOKEN_BYTES: usize = 1536;
 const COPIES_OF_TEXT: usize = 8;
 /// The same for a token of [`LaterRows`], whose parse trees are not kept.
-const ROW_TOKEN_BYTES: usize = 160;
+const ROW_TOKEN_BYTES: usize = 192;
 /// The memory that checking the syntax takes for a token.
-const CHECKED_TOKEN_BYTES: usize = 192;
+const CHECKED_TOKEN_BYTES: usize = 256;
 /// The memory that the scanner takes for a token.
 const SCANNED_TOKEN_BYTES: usize = 64;
 /// Up to this number of tokens, a rough count will do.
