@@ -207,8 +207,8 @@ tests:
       - { series: 'kvcluster_operator_backup_max_trial_age_seconds{namespace="data",kvcluster="unproven",schedule="s"}', values: 3600x90 }
       - { series: 'kvcluster_operator_backup_verified_timestamp_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 0x45 2700x44 }
       - { series: 'kvcluster_operator_backup_max_trial_age_seconds{namespace="data",kvcluster="kv",schedule="s"}', values: 3600x90 }
-      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="dead",pod="dead-m1-0"}', values: 45000+60x90 }
-      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 40000+60x50 0+60x39 }
+      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="dead",pod="dead-m1-0"}', values: 91800+60x90 }
+      - { series: 'kvcluster_bookmark_age_seconds{namespace="data",kvcluster="kv",pod="kv-m1-0"}', values: 86800+60x50 0+60x39 }
       - { series: 'kvcluster_operator_lease_held{pod="operator-a"}', values: 1x90 }
     promql_expr_test:
       - expr: count by (alertname, kvcluster) (max_over_time(ALERTS{alertstate="firing"}[90m]))

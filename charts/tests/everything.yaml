@@ -2277,9 +2277,9 @@ spec:
               The backups of KvBackupSchedule {{ $labels.namespace }}/{{ $labels.schedule }} have no single latest state
             runbook_url: https://example.org/runbooks#kvclusterbackupforked
         - alert: KvClusterBookmarkOld
-          # A bookmark ends after a day. This metric comes from the members, and needs no operator.
+          # A bookmark ends after three days. This metric comes from the members, and needs no operator.
           expr: |
-            max by (namespace, kvcluster) (kvcluster_bookmark_age_seconds) > 13 * 3600
+            max by (namespace, kvcluster) (kvcluster_bookmark_age_seconds) > 26 * 3600
           for: 5m
           labels:
             severity: warning

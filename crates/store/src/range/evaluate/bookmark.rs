@@ -9,9 +9,11 @@ use crate::types::{ClusterVersion, Timestamp, TimestampSource};
 
 /// The limit for the name of a bookmark, and for its content, in bytes.
 const MAX_BYTES: usize = 1 << 10;
+/// A bookmark lasts so many times as long as the longest hold, which is a day. So a daily backup may be late, or fail once.
+const HOLDS: u64 = 3;
 
 impl<E: Engine> Evaluator<'_, E> {
-    /// Creates a bookmark, or moves the one whose id is `replaces`. It lasts as long as the longest hold.
+    /// Creates a bookmark, or moves the one whose id is `replaces`.
     ///
     /// # Errors
     /// The bookmark with this name has another id by now, or a hold would be refused.
@@ -34,7 +36,8 @@ impl<E: Engine> Evaluator<'_, E> {
         if replaces.is_none() {
             self.check_room_for_hold()?;
         }
-        let expires = Timestamp(now.0.saturating_add(Timestamp::from_millis(self.limits.hold_millis).0));
+        let life = Timestamp::from_millis(self.limits.hold_millis.saturating_mul(HOLDS));
+        let expires = Timestamp(now.0.saturating_add(life.0));
         self.propose_at(now, Body::Bookmark { bookmark: Box::new(bookmark), expires }, None)
     }
 }

@@ -3,6 +3,7 @@ use std::time::Duration;
 use raft::Time;
 
 use super::fixture::{Leader, RANGE, bytes, delete, load, operations, put};
+use crate::command::bookmark::Bookmark;
 use crate::command::effects::Body;
 use crate::command::request::RequestError;
 use crate::range::gc::{Ages, flushed_threshold, gc_batch, is_garbage, wanted_threshold};
@@ -107,6 +108,19 @@ fn timestamps_in_flight_can_be_held() {
     let at = leader.overlay.timestamp();
     let held = leader.evaluate(|evaluator, clock| evaluator.hold(at, Duration::from_secs(1), None, clock));
     assert!(held.is_ok());
+}
+
+#[test]
+fn a_bookmark_outlasts_a_daily_backup_that_has_failed_once() {
+    let mut leader = Leader::new();
+    leader.upgrade();
+    let timestamp = leader.put("k", "1");
+    let bookmark = Bookmark { name: "place".into(), timestamp, content: "layer".into() };
+    let proposal = leader.evaluate(|evaluator, clock| evaluator.set_bookmark(None, bookmark, clock)).unwrap();
+    leader.accept(proposal);
+    let set = leader.commit()[0].timestamp;
+    let hours = (leader.state.holds()[&set.0].expires.millis() - set.millis()) / 3_600_000;
+    assert_eq!(hours, 72);
 }
 
 #[test]
