@@ -22,11 +22,14 @@ pub fn authorization(file: &Path) -> Result<AsciiMetadataValue, Error> {
     let read = File::open(file).and_then(|file| file.take(MAX_BYTES as u64).read_to_end(&mut bytes));
     read.map_err(|error| wrong(&error.to_string()))?;
     let text = decode(&bytes);
-    let token = text.trim_start_matches('\u{feff}').trim();
+    // It may have been copied from JSON, or from the header of a request.
+    let token =
+        text.trim_matches(|letter: char| letter.is_whitespace() || "\u{feff}\u{200b}\"'".contains(letter));
+    let token = token.strip_prefix("Bearer ").unwrap_or(token);
     // If the wrong file was named, such as that of a key, its contents must not leave this machine.
     let is_token = bytes.len() < MAX_BYTES
         && token.split('.').count() == 3
-        && token.bytes().all(|byte| byte.is_ascii_graphic());
+        && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.=".contains(&byte));
     let value = format!("Bearer {token}").parse().ok().filter(|_| is_token);
     let mut value: AsciiMetadataValue =
         value.ok_or_else(|| wrong("it must contain a JSON Web Token and nothing else"))?;
@@ -47,6 +50,18 @@ fn decode(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pasted_token_is_read_or_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |text| std::fs::write(&file, text).map(|()| authorization(file.path())).unwrap();
+        for text in ["\"a.b.c\"\n", "'a.b.c'", "Bearer a.b.c\n"] {
+            assert_eq!(read(text).unwrap(), "Bearer a.b.c");
+        }
+        for text in ["a.b.c%", "token:a.b.c", "a.b\n.c"] {
+            assert!(read(text).unwrap_err().to_string().contains("and nothing else"), "{text}");
+        }
+    }
 
     #[test]
     fn a_token_saved_by_windows_is_read() {
