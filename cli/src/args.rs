@@ -361,7 +361,7 @@ pub struct Get {
 #[derive(ClapArgs, Debug)]
 pub struct Freshness {
     /// Read the state at this timestamp
-    #[arg(long, conflicts_with = "stale")]
+    #[arg(long, conflicts_with = "stale", value_parser = crate::moment::timestamp)]
     pub at: Option<u64>,
     /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
     #[arg(long, value_parser = spelling::duration)]

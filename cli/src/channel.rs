@@ -61,9 +61,10 @@ impl Dialer {
         Ok(Self { timeout: connection.timeout, tls, token, socket: connection.socket.clone() })
     }
 
-    /// Returns a dialer for a node of this program's own, which has no certificate.
-    pub fn plain() -> Self {
-        Self { timeout: SILENCE, tls: None, token: TokenFile(None), socket: None }
+    /// Returns a dialer for the administration port of a node that this program has started.
+    pub fn for_scratch(tls: client::Tls) -> Result<Self, Failure> {
+        let tls = load(Some(tls.server_name(certificates::ANY_MEMBER)))?;
+        Ok(Self { timeout: SILENCE, tls, token: TokenFile(None), socket: None })
     }
 
     pub fn with_timeout(&self, timeout: Duration) -> Self {

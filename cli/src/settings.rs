@@ -70,8 +70,9 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
             OsString::from(value)
         })
     };
-    let admin = command.find_subcommand("admin").into_iter().flat_map(Command::get_arguments);
-    let known: Vec<String> = command.get_arguments().chain(admin).filter_map(name).collect();
+    let of = |subcommand| command.find_subcommand(subcommand).into_iter().flat_map(Command::get_arguments);
+    let mut known: Vec<String> = command.get_arguments().chain(of("admin")).filter_map(name).collect();
+    known.extend(Vec::from_iter(of("backup").filter_map(name).filter(|name| !known.contains(name))));
     if let Some(unknown) = settings.keys().find(|setting| !known.contains(setting)) {
         return Err(wrong(format!("there is no setting {unknown:?}; there are {}", known.join(", "))));
     }

@@ -4,7 +4,6 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use backup::{At, Time};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::failure::Failure;
@@ -50,37 +49,9 @@ pub fn ttl(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Parses how long backups are kept, which may also be in days.
-pub fn retention(text: &str) -> Result<Duration, String> {
-    let days = text.trim().to_lowercase();
-    let days =
-        ["d", "day", "days"].into_iter().find_map(|unit| days.strip_suffix(unit)?.trim().parse::<u32>().ok());
-    let parsed =
-        days.map(|days| Duration::from_secs(86_400) * days).or_else(|| spelling::duration(text).ok());
-    parsed
-        .filter(|parsed| !parsed.is_zero())
-        .ok_or_else(|| "use a number of days or hours, as in 30d or 12h".to_owned())
-}
-
 pub fn size(text: &str) -> Result<NonZeroU64, String> {
     NonZeroU64::new(spelling::size(text).map_err(|error| error.to_string())?)
         .ok_or_else(|| "it must be above 0".to_owned())
-}
-
-/// Parses which state of a backup is meant.
-pub fn moment(text: &str) -> Result<At, &'static str> {
-    /// Lower numbers are seconds, milliseconds or microseconds since 1970.
-    const LOWEST_TIMESTAMP: u64 = 1 << 56;
-    let text = text.trim();
-    let time = text.to_uppercase().replace(" UTC", "Z").parse::<jiff::Timestamp>().ok();
-    match (text.parse(), time.and_then(|time| time.as_millisecond().try_into().ok())) {
-        _ if text.eq_ignore_ascii_case("latest") => Ok(At::Latest),
-        (Ok(timestamp @ LOWEST_TIMESTAMP..), _) => Ok(At::Timestamp(timestamp)),
-        (_, Some(millis)) => Ok(At::Time(Time(millis))),
-        _ => Err(
-            "use latest, a timestamp of the cluster, or a time with its zone, as in 2026-03-01T09:30:00Z or 2026-03-01T10:30+01:00",
-        ),
-    }
 }
 
 /// Parses the id of a layer.
@@ -108,38 +79,5 @@ pub fn switch(text: &str) -> Result<bool, &'static str> {
         "true" | "t" | "yes" | "y" | "on" | "1" => Ok(true),
         "false" | "f" | "no" | "n" | "off" | "0" => Ok(false),
         _ => Err("use true or false"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_needs_its_zone() {
-        let expected = Ok(At::Time(Time(1_772_357_400_000)));
-        for text in [
-            "2026-03-01T09:30:00Z",
-            " 2026-03-01t09:30z",
-            "2026-03-01 10:30:00+01:00",
-            "2026-03-01 09:30:00 UTC",
-        ] {
-            assert_eq!(moment(text), expected, "{text}");
-        }
-        assert_eq!(moment("Latest"), Ok(At::Latest));
-        assert_eq!(moment("464612858265600000"), Ok(At::Timestamp(464_612_858_265_600_000)));
-        for text in ["", "2026-03-01", "2026-03-01 09:30:00", "1772357400", "1772357400000", "yesterday"] {
-            assert!(moment(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn backups_are_kept_for_days_or_hours() {
-        for text in ["2d", " 2 Days", "48h"] {
-            assert_eq!(retention(text), Ok(Duration::from_secs(172_800)), "{text}");
-        }
-        for text in ["", "30", "0d", "-1d", "1M"] {
-            assert!(retention(text).is_err(), "{text}");
-        }
     }
 }

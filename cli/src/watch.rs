@@ -44,7 +44,7 @@ pub struct Watch {
     #[arg(long)]
     all: bool,
     /// Begin with the changes above this timestamp or version, instead of now
-    #[arg(long, value_name = "TIMESTAMP")]
+    #[arg(long, value_name = "TIMESTAMP", value_parser = crate::moment::timestamp)]
     after: Option<u64>,
     /// Omit the values
     #[arg(long)]

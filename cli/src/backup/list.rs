@@ -32,13 +32,16 @@ pub fn layer(layer: &Layer) -> (Object, String) {
 }
 
 fn verified(base: &Layer) -> Option<Time> {
-    base.verification.as_ref().map(|verification| Time(verification.wall_millis))
+    base.verification
+        .as_ref()
+        .filter(|_| base.damage.is_none())
+        .map(|verification| Time(verification.wall_millis))
 }
 
 /// Sums up what can be restored of a cluster.
 pub fn restorable(catalog: &Catalog, cluster: Option<&str>) -> (Object, String) {
     let branches = catalog.branches_of(cluster);
-    let intervals: Vec<_> = branches.iter().filter_map(Branch::interval).collect();
+    let intervals: Vec<_> = branches.iter().flat_map(Branch::intervals).collect();
     let newest = &intervals[intervals.len().saturating_sub(INTERVALS)..];
     let interval = |(from, to): &(Time, Time)| {
         Object::default().with("from", from.to_string()).with("to", to.to_string())
@@ -51,9 +54,10 @@ pub fn restorable(catalog: &Catalog, cluster: Option<&str>) -> (Object, String) 
         .with("restorable", Value::from_iter(newest.iter().map(interval)))
         .with("ambiguous", latest.is_err() && !branches.is_empty())
         .with("verified", verified.map(|time| time.to_string()));
-    let text = match latest.map(|(branch, _)| branch.interval()) {
-        Ok(Some((from, to))) => format!("restorable from {from} to {to}"),
-        Ok(None) => "nothing can be restored".to_owned(),
+    let text = match latest.map(|(branch, chain)| (chain.damage(), branch.intervals().pop())) {
+        Ok((Some(damage), _)) => format!("warning: the latest state cannot be restored, because {damage}"),
+        Ok((None, Some((from, to)))) => format!("restorable from {from} to {to}"),
+        Ok((None, None)) => "nothing can be restored".to_owned(),
         Err(error) => format!("warning: {error}"),
     };
     (object, text)
@@ -80,6 +84,8 @@ pub(super) async fn run(
         for base in &branch.bases {
             let ((object, text), verified) = (layer(base.layer), verified(base.layer));
             let note = verified.map(|time| format!(", verified {time}")).unwrap_or_default();
+            let note = base.layer.damage.as_ref().map_or(note, |damage| format!(", but {damage}"));
+            let object = object.with("damage", base.layer.damage.clone());
             print(format, object.with("verified", verified.map(|time| time.to_string())), || {
                 format!("  {text}{note}")
             })?;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use backup::storage::{Access, KeyRing, Storage};
-use backup::{Catalog, Error, Unreadable};
+use backup::{Catalog, Chain, Choice, Error, Unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 
 use crate::failure::Failure;
@@ -14,7 +14,8 @@ pub const HELP: &str = "\
 A place is s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder. Credentials come from variables:
   S3      AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL for other servers
   GCS     GOOGLE_SERVICE_ACCOUNT_KEY or GOOGLE_APPLICATION_CREDENTIALS
-  Azure   AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY";
+  Azure   AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY
+If a private authority has signed the server's certificate, name its PEM file in SSL_CERT_FILE.";
 
 #[derive(ClapArgs, Debug)]
 pub struct PlaceArgs {
@@ -51,6 +52,19 @@ pub fn warn_of_unreadable(catalog: &Catalog) {
     }
 }
 
+/// Says so if a restore follows a cluster to a new id. Only the user knows whether that was a copy for a drill.
+pub fn name_predecessor(catalog: &Catalog, choice: &Choice, chain: &Chain) {
+    let own = &chain.base.cluster_id;
+    let is_chosen =
+        choice.layer.is_some() || choice.cluster.as_ref().is_some_and(|of| of.eq_ignore_ascii_case(own));
+    if let Some(source) = catalog.predecessor(own).filter(|_| !is_chosen) {
+        tell(format!(
+            "cluster {own} has taken the place of cluster {source} after a restore or a recovery. If it was only a \
+             copy, restore with --cluster {source} instead"
+        ));
+    }
+}
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error {
@@ -61,6 +75,7 @@ impl From<Error> for Failure {
             Error::Storage { .. } | Error::Object { .. } | Error::Unreadable(_) | Error::ClockSkew { .. } => {
                 Failure::Local(error.to_string())
             }
+            Error::Namesake { .. } => Failure::Refused(error.to_string()),
             Error::TooOld | Error::BookmarkEnded | Error::Contended(_) => {
                 Failure::Unhealthy(error.to_string())
             }

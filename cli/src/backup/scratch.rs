@@ -1,9 +1,14 @@
-//! A node for a trial restore. It listens on loopback, and ends with its data when it is dropped.
+//! A node for a trial restore. It listens on loopback, serves only this process, and ends with its data when it is
+//! dropped.
 
+use std::fs::{File, Permissions};
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use certificates::{Folder, Purpose, files};
+use client::Tls;
 use tempfile::TempDir;
 
 use crate::failure::Failure;
@@ -11,11 +16,15 @@ use crate::failure::Failure;
 const PROGRAM: &str = "kv-node";
 /// The least memory that a node runs in.
 const MEMORY: &str = "256MiB";
+/// The certificates are deleted with the node, and must only outlast it.
+const CERTIFICATE_LIFE: time::Duration = time::Duration::days(365);
 
 pub struct Scratch {
     process: Child,
     pub client: String,
     pub admin: String,
+    /// The only certificate that the node accepts from a caller.
+    pub tls: Tls,
     folder: TempDir,
 }
 
@@ -25,11 +34,28 @@ fn program() -> PathBuf {
     beside.filter(|beside| beside.exists()).unwrap_or_else(|| PROGRAM.into())
 }
 
+/// Makes a new authority in a folder. Returns the folder with the files of a closed node, and the identity of its
+/// administrator.
+fn certify(folder: &Path) -> Result<(PathBuf, Tls), Box<dyn std::error::Error>> {
+    let member = Purpose::Member { node: 1, names: vec![Ipv4Addr::LOCALHOST.to_string()] };
+    let node = Folder::issue(folder, "", &member, CERTIFICATE_LIFE)?.path;
+    for mode in [files::TLS_REQUIRED, files::ACCESS_ENFORCED] {
+        File::create(node.join(mode))?;
+    }
+    let own = Folder::issue(folder, "verification", &Purpose::Administrator, CERTIFICATE_LIFE)?;
+    Ok((node, Tls::new().authorities(own.authority).identity(own.certificate, own.key)))
+}
+
 impl Scratch {
     pub fn start(within: &Path) -> Result<Self, Failure> {
-        let folder = TempDir::with_prefix_in("kvctl-verify-", within);
+        let folder = tempfile::Builder::new()
+            .prefix("kvctl-verify-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(within);
         let folder =
             folder.map_err(|error| Failure::local(format!("--scratch {}", within.display()), error))?;
+        let (certificates, tls) = certify(&folder.path().join("tls"))
+            .map_err(|error| Failure::local("making certificates for the scratch node", error))?;
         let free = || {
             TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
                 .and_then(|open| Ok((open.local_addr()?.to_string(), open)))
@@ -37,11 +63,13 @@ impl Scratch {
         let ports = || Ok([free()?, free()?, free()?].map(|(address, _)| address));
         let [client, admin, http] =
             ports().map_err(|error: std::io::Error| Failure::local("finding free ports", error))?;
-        let log = std::fs::File::create(folder.path().join("log"))
+        let log = File::create(folder.path().join("log"))
             .map_err(|error| Failure::local("creating a log", error))?;
         let process = Command::new(program())
             .args(["run", "--memory-bytes", MEMORY, "--log-level", "error", "--termination-log", "/dev/null"])
             .args(["--client-listen", &client, "--peer-listen", &admin, "--http-listen", &http])
+            .arg("--tls-dir")
+            .arg(certificates)
             .arg("--data-dir")
             .arg(folder.path().join("data"))
             // The settings of a member must not reach it.
@@ -58,7 +86,7 @@ impl Scratch {
             .map_err(|error| {
                 Failure::local(format!("a verification needs {PROGRAM} beside kvctl or on the path"), error)
             })?;
-        Ok(Self { process, client, admin, folder })
+        Ok(Self { process, client, admin, tls, folder })
     }
 
     /// Adds to a failure what the node has said, if it has ended.

@@ -90,9 +90,8 @@ async fn check_etcd(
 }
 
 /// Returns the digest that the restored etcd keys of a node would have in a base with this timestamp.
-async fn scan_etcd(endpoint: &str, timestamp: u64) -> Result<Digest, Failure> {
-    let dialer = Dialer::plain();
-    let keyspace = Keyspace::at(&[endpoint.to_owned()], &dialer);
+async fn scan_etcd(endpoint: &str, dialer: &Dialer, timestamp: u64) -> Result<Digest, Failure> {
+    let keyspace = Keyspace::at(&[endpoint.to_owned()], dialer);
     // At the first revision, no lease has run out yet.
     let revision = keyspace.describe(0).await?.revision;
     let (mut digest, mut next) = (Digest::default(), (revision > 0).then(Bytes::new));
@@ -173,15 +172,20 @@ impl Verify {
     ) -> Result<(Digest, Digest), Failure> {
         let mut node = Scratch::start(&self.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
         let scanned = async {
-            restore_trial(&node.admin, &Dialer::plain(), storage, chain, keys, progress).await?;
-            let client = Client::connect([&node.client]).await?.with_deadline(DEADLINE);
+            let dialer = Dialer::for_scratch(node.tls.clone())?;
+            restore_trial(&node.admin, &dialer, storage, chain, keys, progress).await?;
+            let client = Client::builder([&node.client])
+                .tls(node.tls.clone())
+                .connect()
+                .await?
+                .with_deadline(DEADLINE);
             let (mut pages, mut digest) = (client.pages(Scan::all()), Digest::default());
             while let Some(page) = pages.next().await? {
                 page.rows
                     .iter()
                     .for_each(|row| digest += Digest::of(&row.key, row.version, Some(&row.value)));
             }
-            Ok((digest, scan_etcd(&node.admin, chain.timestamp).await?))
+            Ok((digest, scan_etcd(&node.admin, &dialer, chain.timestamp).await?))
         };
         scanned.await.map_err(|failure| node.explain(failure))
     }

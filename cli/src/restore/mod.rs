@@ -30,7 +30,7 @@ pub struct RestoreArgs {
     /// The bucket or the folder with the backup
     place: String,
     /// The state to restore: latest, a time such as 2026-03-01T09:30:00Z, or a timestamp
-    #[arg(long, value_name = "TIME", value_parser = values::moment, default_value = "latest")]
+    #[arg(long, value_name = "TIME", value_parser = crate::moment::state, default_value = "latest")]
     at: At,
     /// The name or the id of the cluster, if the place has the backups of several
     #[arg(long, value_parser = values::name)]
@@ -96,6 +96,7 @@ impl RestoreArgs {
         };
         let chain = catalog.choose(storage, &choice).await?;
         warn_of_unreadable(catalog);
+        place::name_predecessor(catalog, &choice, &chain);
         Ok(chain)
     }
 }

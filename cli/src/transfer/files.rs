@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use super::manifest::{File, Manifest};
 use crate::bytes::to_hex;
 use crate::failure::Failure;
+use crate::private::create_only_private_files;
 
 /// When a file has reached this size, the next one begins.
 const FILE_BYTES: u64 = 64 << 20;
@@ -44,8 +45,9 @@ struct Open {
 }
 
 impl Writer {
-    /// Creates a writer for a folder, which must not exist or be empty.
+    /// Creates a writer for a folder, which must not exist or be empty. Only its owner can read the export.
     pub fn create(folder: &Path) -> Result<Self, Failure> {
+        create_only_private_files();
         fs::create_dir_all(folder).map_err(at("creating", folder))?;
         if fs::read_dir(folder).map_err(at("reading", folder))?.next().is_some() {
             return Err(Failure::Usage(format!("{} is not empty: choose a new folder", folder.display())));

@@ -158,7 +158,7 @@ async fn a_gap_is_reported_and_old_layers_are_pruned() {
         "layers deleted: 0\n"
     );
     assert_eq!(
-        kvctl(nodes, &["backup", "prune", place, "--keep-for", "1ms"]).success(),
+        with_clock("+2h", nodes, &["backup", "prune", place, "--keep-for", "1h"]).success(),
         "layers deleted: 1\n"
     );
     assert_eq!(restored(&[place]).await, contents(nodes));

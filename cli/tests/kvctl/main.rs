@@ -5,11 +5,13 @@
 mod access;
 mod administration;
 mod backup;
+mod buckets;
 mod data;
 mod etcd;
 mod leases;
 mod locks;
 mod placement;
+mod places;
 mod ranges;
 mod recover;
 mod regions;
@@ -74,6 +76,7 @@ fn command(nodes: &[NodeProcess], arguments: &[&str]) -> Command {
         .env("KVCTL_ENDPOINTS", clients)
         .env("KVCTL_ADMIN_ENDPOINT", peers)
         .env("KVCTL_TIMEOUT", "20s")
+        .env("KVCTL_UNENCRYPTED", "true")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());

@@ -7,7 +7,7 @@ use proto::admin::v1::{
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
 
-use crate::backup::{WRONG_CLOCK, contents, fill, filled, lead_with_clock, with_clock};
+use crate::backup::{Folder, WRONG_CLOCK, contents, fill, filled, lead_with_clock, with_clock};
 use crate::ranges::ranges;
 use crate::{begin, kvctl};
 
@@ -38,6 +38,9 @@ pub async fn settled(cluster: &Cluster) -> Vec<Value> {
 #[tokio::test]
 async fn one_survivor_of_three_becomes_a_cluster_again() {
     let mut cluster = filled(3).await;
+    let folder = Folder::new();
+    let backup = |nodes: &[NodeProcess]| kvctl(nodes, &["backup", &folder.path("place"), "-o", "json"]);
+    backup(&cluster.nodes).success();
     let before = settled(&cluster).await;
     kvctl(&cluster.nodes, &["recover", "plan", "--lost", "2,3"]).fails(6, "node 2 is not lost");
     cluster.nodes[2].kill();
@@ -63,6 +66,8 @@ async fn one_survivor_of_three_becomes_a_cluster_again() {
     // A write that got no answer may take effect.
     kvctl(survivor, &["del", "z"]);
     assert_eq!(contents(survivor), before);
+    let first = backup(survivor);
+    assert!(first.json("kind") == "base" && first.errors.is_empty(), "{first:?}");
 
     // The lost nodes return, and would be a majority of the old cluster.
     for node in &mut cluster.nodes[1..] {

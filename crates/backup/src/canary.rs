@@ -33,6 +33,22 @@ canaries::canaries! {
     ClockUnchecked,
     /// A clock that is far ahead ends the retention of all layers.
     FastClockPrunes,
+    /// Only the layers of the same cluster id decide whether a run needs a key, and which.
+    OnlyOwnLayersJudged,
+    /// A catalog does not compare the files of a layer with its manifest.
+    LostFilesUnnoticed,
+    /// A base that has lost files lets the layers before it expire.
+    DamagedBaseCounts,
+    /// A restored cluster takes the place of its source although it has another name.
+    CopyReplacesSource,
+    /// A restored cluster takes the place of a source that has stored layers since.
+    LivingSourceReplaced,
+    /// A restored cluster prunes the layers of a source whose next backup may still come.
+    SourcePrunedAtOnce,
+    /// A prune disregards the longer retention of another schedule.
+    OtherScheduleIgnored,
+    /// Two places with the same name use one bookmark.
+    BookmarkShared,
 }
 
 canaries::planting!();

@@ -28,6 +28,8 @@ pub struct Unreadable {
     pub flaw: Flaw,
     /// The same as a sentence, with the name of the object.
     pub why: String,
+    /// What it says, if its only flaw is that it is not encrypted. Anybody could have written that.
+    pub(crate) plain: Option<Box<Layer>>,
 }
 
 /// A base on a [`Branch`].
@@ -115,24 +117,30 @@ impl Catalog {
         branch
     }
 
-    /// Fails unless the layers so far were written with the same keys. One forgotten flag would reveal all data.
-    pub(crate) fn check_keys(&self) -> Result<(), Error> {
-        let differs = |of: &&Unreadable| match of.flaw {
-            Flaw::NeedsKey => true,
-            Flaw::WrongKey | Flaw::NotEncrypted => self.layers.is_empty(),
-            _ => false,
-        };
-        self.unreadable.iter().find(differs).map_or(Ok(()), |Unreadable { why, .. }| {
-            Err(Error::Setting(format!(
-                "nothing was written, because {why}. To begin anew, choose another place"
-            )))
-        })
+    /// Returns the plain layers that were found while keys were given. They are never restored.
+    pub(crate) fn plain_layers(&self) -> impl Iterator<Item = &Layer> {
+        self.unreadable.iter().filter_map(|of| of.plain.as_deref())
+    }
+
+    /// Returns the catalog without the layers that have lost files, or `None` if none has.
+    pub(crate) fn intact(&self) -> Option<Self> {
+        let is_intact = |layer: &&Layer| layer.damage.is_none();
+        let layers = || self.layers.iter().filter(is_intact);
+        (layers().count() < self.layers.len())
+            .then(|| Self { layers: layers().cloned().collect(), ..Self::default() })
+    }
+
+    /// Returns whether anything of a layer is there.
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.layers.iter().any(|layer| layer.id == id || layer.parts.iter().any(|part| part.layer == id))
+            || self.unfinished.iter().any(|(folder, _)| folder.layer == id)
+            || self.unreadable.iter().any(|of| of.folder.layer == id)
     }
 
     /// Records why a manifest cannot be used, or returns the error if it is not the fault of the object.
     pub(crate) fn add_unreadable(&mut self, folder: Folder, error: Error) -> Result<(), Error> {
         let Error::Object { flaw, .. } = error else { return Err(error) };
-        self.unreadable.push(Unreadable { folder, flaw, why: error.to_string() });
+        self.unreadable.push(Unreadable { folder, flaw, why: error.to_string(), plain: None });
         Ok(())
     }
 
@@ -145,12 +153,15 @@ impl Catalog {
         timestamp: u64,
     ) -> Result<bool, Error> {
         self.load_parts_at(storage, &Points::from([(cluster_id.to_owned(), [timestamp].into())])).await?;
-        let is_base = |of: &Layer| of.timestamp == timestamp && (of.id == layer || of.parent == layer);
+        let is_base = |of: &Layer| {
+            of.timestamp == timestamp && (of.id == layer || of.parent == layer) && of.damage.is_none()
+        };
         let has_base = |branch: &Branch<'_>| {
             let first = branch.bases.first().filter(|first| first.layer.timestamp <= timestamp);
             first
                 .zip(branch.points().get(&(layer, timestamp)))
                 .is_some_and(|(first, at)| first.steps_before <= *at)
+                && branch.chain(timestamp).is_some_and(|chain| chain.damage().is_none())
         };
         Ok(!layer.is_empty() && (self.bases().any(is_base) || self.branches().iter().any(has_base)))
     }

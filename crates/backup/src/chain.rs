@@ -79,7 +79,14 @@ impl<L> Chain<L> {
     }
 }
 
-impl Chain<&Layer> {
+impl<'a> Chain<&'a Layer> {
+    /// Names a file that one of its layers has lost.
+    #[must_use]
+    pub fn damage(&self) -> Option<&'a str> {
+        let layers = self.steps.iter().map(|step| step.layer);
+        [self.base].into_iter().chain(layers).find_map(|layer| layer.damage.as_deref())
+    }
+
     /// Reads the manifests, which name the files.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ use std::fmt;
 
 use founding::time;
 
+use crate::lineage::Lineage;
 use crate::storage::Storage;
 use crate::{Branch, Catalog, Chain, Error, Layer, Unreadable};
 
@@ -54,11 +55,25 @@ pub struct Choice {
 }
 
 impl<'a> Branch<'a> {
-    /// Returns the first and the last time that can be restored, if there is any.
+    /// Returns the first and the last time of each interval that can be restored. Only lost files make it several.
     #[must_use]
-    pub fn interval(&self) -> Option<(Time, Time)> {
-        let first = self.bases.first()?.layer;
-        Some((Time(first.wall_millis), Time(self.head.wall_millis.max(first.wall_millis))))
+    pub fn intervals(&self) -> Vec<(Time, Time)> {
+        let (mut intervals, mut goes_on) = (Vec::<(Time, Time)>::new(), false);
+        for (at, base) in self.bases.iter().enumerate().filter(|(_, base)| base.layer.damage.is_none()) {
+            let end = self.bases.get(at + 1).map_or(self.head, |next| next.layer);
+            let Some(chain) = self.chain_from(*base, end.timestamp) else { continue };
+            let intact = chain.steps.iter().map(|step| step.layer).take_while(|of| of.damage.is_none());
+            let to = match (chain.damage(), &end.damage) {
+                (None, None) => end.wall_millis,
+                // From its own time on, a restore takes the next base.
+                (None, Some(_)) => end.wall_millis.saturating_sub(1),
+                (Some(_), _) => intact.last().unwrap_or(base.layer).wall_millis,
+            };
+            let from = intervals.pop_if(|_| goes_on).map_or(Time(base.layer.wall_millis), |(from, _)| from);
+            intervals.push((from, Time(to).max(from)));
+            goes_on = chain.damage().is_none() && end.damage.is_none();
+        }
+        intervals
     }
 
     /// Returns the timestamp of a time. Timestamps follow the clock, but may run ahead of it. Between two layers, that
@@ -91,7 +106,7 @@ impl<'a> Branch<'a> {
     }
 
     /// Returns whether this branch goes on where the other one has ended: after a gap, a restore or a recovery.
-    fn succeeds(&self, other: &Self) -> bool {
+    fn succeeds(&self, other: &Self, lineage: &Lineage<'_>) -> bool {
         let (Some(first), own, other_head) = (self.bases.first(), self.head, other.head) else {
             return false;
         };
@@ -100,10 +115,13 @@ impl<'a> Branch<'a> {
             // A base without changes is just one moment.
             return age(if other.steps.is_empty() { own } else { first.layer }) > age(other_head);
         }
-        own.origin.as_ref().is_some_and(|origin| {
-            origin.superseded.contains(&other_head.cluster_id)
-                || origin.cluster_id == other_head.cluster_id && origin.wall_millis >= other_head.wall_millis
-        })
+        lineage.replaced_by(&own.cluster_id).contains(&other_head.cluster_id.as_str())
+    }
+
+    /// Returns whether this is a copy of the cluster of the other branch, which may live on.
+    fn copies(&self, other: &Self, lineage: &Lineage<'_>) -> bool {
+        let (own, source) = (&self.head.cluster_id, other.head.cluster_id.as_str());
+        lineage.ancestors(own).contains(&source) && !lineage.replaced_by(own).contains(&source)
     }
 }
 
@@ -114,12 +132,17 @@ impl fmt::Display for Branch<'_> {
         if !cluster_name.is_empty() {
             write!(f, " ({})", cluster_name.escape_debug())?;
         }
-        match (self.interval(), self.steps.first()) {
-            (Some((from, to)), _) => write!(f, ", from {from} to {to}"),
-            (None, first) => {
-                let missing = first.map_or("", |first| &first.layer.parent);
+        let intervals = self.intervals();
+        intervals.iter().try_for_each(|(from, to)| write!(f, ", from {from} to {to}"))?;
+        let mut layers = self.bases.iter().map(|base| base.layer).chain(self.changes());
+        match layers.find_map(|layer| layer.damage.as_ref()) {
+            _ if self.bases.is_empty() => {
+                let missing = self.steps.first().map_or("", |first| &first.layer.parent);
                 write!(f, ", cannot be restored because layer {missing} is missing")
             }
+            Some(damage) if intervals.is_empty() => write!(f, ", cannot be restored because {damage}"),
+            Some(damage) => write!(f, ", but {damage}"),
+            None => Ok(()),
         }
     }
 }
@@ -155,12 +178,33 @@ impl Catalog {
     }
 
     /// Fails if a manifest that cannot be read may be that of the latest state.
-    fn check_readable(&self, branches: &[Branch<'_>], choice: &Choice) -> Result<(), Error> {
-        let matters = |cluster_id: &String| {
-            (choice.at, &choice.layer) == (At::Latest, &None)
-                && (choice.cluster.is_none() || branches.iter().any(|of| of.head.cluster_id == *cluster_id))
+    fn check_readable(
+        &self,
+        branches: &[Branch<'_>],
+        choice: &Choice,
+        lineage: &Lineage<'_>,
+    ) -> Result<(), Error> {
+        let is_chosen = |Unreadable { folder, plain, .. }: &Unreadable| {
+            choice
+                .cluster
+                .as_ref()
+                .is_none_or(|name| plain.as_ref().is_some_and(|of| of.cluster_name == *name))
+                || branches.iter().any(|of| of.head.cluster_id == folder.cluster_id)
         };
-        match self.unreadable.iter().find(|of| matters(&of.folder.cluster_id)) {
+        // An older kvctl may have written plain layers in between the encrypted ones.
+        let is_outdated = |plain: &Layer| {
+            branches.iter().any(|Branch { head, .. }| {
+                head.wall_millis > plain.wall_millis
+                    && (head.cluster_id == plain.cluster_id
+                        || lineage.replaced_by(&head.cluster_id).contains(&plain.cluster_id.as_str()))
+            })
+        };
+        let matters = |of: &&Unreadable| {
+            (choice.at, &choice.layer) == (At::Latest, &None)
+                && is_chosen(of)
+                && !of.plain.as_deref().is_some_and(is_outdated)
+        };
+        match self.unreadable.iter().find(matters) {
             Some(Unreadable { folder, why, .. }) => Err(Error::Unreadable(format!(
                 "{why}. It may be the newest layer: delete its folder, or restore with --at, --cluster or --without {}",
                 folder.layer
@@ -191,13 +235,15 @@ impl Catalog {
         if branches.is_empty() {
             return Err(self.lacks(choice.cluster.as_deref()));
         }
-        self.check_readable(&branches, choice)?;
+        let lineage = Lineage::of(self);
+        self.check_readable(&branches, choice, &lineage)?;
         let mut found = Vec::new();
         for branch in &branches {
             let end = choice.layer.as_ref().map_or(Some(branch.head.timestamp), |layer| branch.end_of(layer));
             let timestamp = match choice.at {
                 At::Latest
-                    if choice.layer.is_none() && branches.iter().any(|later| later.succeeds(branch)) =>
+                    if choice.layer.is_none()
+                        && branches.iter().any(|later| later.succeeds(branch, &lineage)) =>
                 {
                     None
                 }
@@ -213,8 +259,13 @@ impl Catalog {
         let id =
             |chain: &Option<Chain<&Layer>>| chain.as_ref().map(|of| (of.last().id.clone(), of.timestamp));
         let all: Vec<_> = branches.iter().collect();
+        let is_copy = |branch: &Branch<'_>| branches.iter().any(|source| branch.copies(source, &lineage));
         match &found[..] {
             [] => Err(refused("no backup has that state. These can be restored:", &all)),
+            [(branch, _)] if choice.layer.is_none() && is_copy(branch) => Err(refused(
+                "only a restored copy has that state, and its source does not. Choose with --cluster or --layer:",
+                &all,
+            )),
             [(branch, Some(chain)), others @ ..]
                 if others.iter().all(|(_, other)| id(other) == id(&found[0].1)) =>
             {

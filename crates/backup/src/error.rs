@@ -5,6 +5,16 @@ use thiserror::Error;
 use crate::Time;
 use crate::storage::Flaw;
 
+/// Names a certificate that is not trusted. The library shows only that it could not send a request.
+fn advice(cause: &object_store::Error) -> &'static str {
+    let mut causes = std::iter::successors(Some::<&dyn std::error::Error>(cause), |cause| cause.source());
+    if causes.any(|cause| cause.to_string().contains("UnknownIssuer")) {
+        ". An unknown authority has signed the server's certificate: name its PEM file in SSL_CERT_FILE"
+    } else {
+        ""
+    }
+}
+
 /// Why a backup or a restore has failed.
 #[derive(Debug, Error)]
 pub enum Error {
@@ -12,7 +22,7 @@ pub enum Error {
     #[error("{0}")]
     Setting(String),
     /// The storage has refused a call, or does not answer.
-    #[error("cannot {action} {object}: {cause}")]
+    #[error("cannot {action} {object}: {cause}{}", advice(cause))]
     Storage {
         /// What was tried.
         action: &'static str,
@@ -32,6 +42,19 @@ pub enum Error {
     /// The place has no state that fits, or several.
     #[error("{0}")]
     NoChoice(String),
+    /// A cluster would begin its backups beside those of another one that is not its ancestor.
+    #[error(
+        "nothing was written, because this place has the backups of cluster {other} {}, and this cluster was not \
+         restored from them. Restore them if they are the data that you need. Otherwise choose another place or \
+         --name, or set --beside-others",
+        if name.is_empty() { "without a name".to_owned() } else { format!("under the same name {name:?}") }
+    )]
+    Namesake {
+        /// The name of both.
+        name: String,
+        /// The id of the other one.
+        other: String,
+    },
     /// A manifest that matters cannot be used.
     #[error("{0}")]
     Unreadable(String),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use proto::admin::v1::Origin;
-use proto::backup::v1::{Manifest, Part, Verification};
+use proto::backup::v1::{File, Manifest, Part, Verification};
 
 use crate::etcd::{has_etcd_copy, has_lost_etcd};
 use crate::storage::Folder;
@@ -29,6 +29,8 @@ pub struct Layer {
     pub stored_bytes: u64,
     /// Its last verification, if it is a base that has had one.
     pub verification: Option<Verification>,
+    /// Names a file that it has lost, or whose size is wrong.
+    pub damage: Option<String>,
     pub(crate) cluster_name: String,
     pub(crate) origin: Option<Box<Origin>>,
     pub(crate) parent: String,
@@ -40,12 +42,17 @@ pub struct Layer {
     pub(crate) interrupts_etcd: bool,
 }
 
+/// Returns all files that a manifest names.
+pub(crate) fn files_of(manifest: &Manifest) -> impl Iterator<Item = &File> + Clone {
+    let etcd = manifest.etcd.iter().flat_map(|etcd| etcd.keys.iter().chain(&etcd.leases));
+    manifest.spans.iter().chain(etcd).flat_map(|span| &span.files)
+}
+
 impl Layer {
     /// Returns the layer with this manifest.
     #[must_use]
     pub fn of(manifest: &Manifest) -> Self {
-        let etcd = manifest.etcd.iter().flat_map(|etcd| etcd.keys.iter().chain(&etcd.leases));
-        let files = manifest.spans.iter().chain(etcd).flat_map(|span| &span.files);
+        let files = files_of(manifest);
         let ends = [manifest.parts.first(), manifest.parts.last()].map(|part| Some(part?.timestamp));
         let millis = manifest.parts.iter().map(|part| part.wall_millis);
         Self {
@@ -58,6 +65,7 @@ impl Layer {
             rows: files.clone().map(|file| file.rows).fold(0, u64::saturating_add),
             stored_bytes: files.map(|file| file.stored_bytes).fold(0, u64::saturating_add),
             verification: None,
+            damage: None,
             cluster_name: manifest.cluster_name.clone(),
             origin: manifest.origin.clone().map(Box::new),
             parent: manifest.parent.clone(),

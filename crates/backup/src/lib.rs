@@ -8,6 +8,7 @@
 //!   choice     finds the layers that give the state at some time
 //!   chain      reads their manifests, and finds their files
 //!   etcd       finds their files with the etcd keyspace
+//!   lineage    how the clusters of a place descend from each other
 //!   catalog    how the layers of a place fit together
 //!   layer      what a catalog keeps of each
 //!   parts      loads the parts of folded layers that matter
@@ -22,6 +23,7 @@ mod error;
 mod etcd;
 pub mod import;
 mod layer;
+mod lineage;
 mod parts;
 pub mod retention;
 pub mod storage;

@@ -9,7 +9,7 @@ use backup::worker::{About, Cluster, Options, Page, Worker};
 use backup::{Error, Time};
 use bytes::Bytes;
 use founding::{Keys as _, time};
-use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, ReadEtcdChangesResponse};
+use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, Origin, ReadEtcdChangesResponse};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -41,6 +41,9 @@ struct State {
 }
 
 pub struct Model {
+    pub id: String,
+    name: String,
+    origin: Option<Origin>,
     state: RefCell<State>,
     faults: Faults,
 }
@@ -118,7 +121,13 @@ impl Model {
             etcd: None,
         };
         (0..40).for_each(|_| state.pass(1));
-        Self { state: state.into(), faults: faults.clone() }
+        Self {
+            id: CLUSTER_ID.to_owned(),
+            name: String::new(),
+            origin: None,
+            state: state.into(),
+            faults: faults.clone(),
+        }
     }
 
     /// Returns a cluster that runs on copies of the disks of this one.
@@ -126,14 +135,41 @@ impl Model {
         let (own, rng) = (self.state.borrow(), StdRng::seed_from_u64(!seed));
         let (history, bookmarks, holds) = (own.history.clone(), own.bookmarks.clone(), own.holds.clone());
         Self {
+            id: self.id.clone(),
+            name: self.name.clone(),
+            origin: self.origin.clone(),
             state: State { rng, history, bookmarks, holds, etcd: own.etcd.clone(), ..*own }.into(),
             faults: self.faults.clone(),
         }
     }
 
+    /// Returns an unrelated cluster, whose id is made of this digit.
+    pub fn stranger(&self, digit: char, name: &str) -> Self {
+        let other =
+            Self { id: digit.to_string().repeat(32), name: name.to_owned(), origin: None, ..self.cloned(0) };
+        other.end_bookmarks();
+        other
+    }
+
+    /// Returns one that was restored from this one just now.
+    pub fn restored(&self, digit: char, name: &str) -> Self {
+        let origin =
+            Origin { cluster_id: self.id.clone(), wall_millis: self.wall_time().0, ..Origin::default() };
+        Self { origin: Some(origin), ..self.stranger(digit, name) }
+    }
+
+    /// Returns one that was recovered from this one just now.
+    pub fn recovered(&self, digit: char) -> Self {
+        let mut heir = self.restored(digit, &self.name);
+        heir.origin.as_mut().unwrap().superseded.push(self.id.clone());
+        heir
+    }
+
     /// Returns a worker with tiny files.
     pub fn worker<'a>(&'a self, storage: &'a Storage) -> Worker<'a, Self> {
-        Worker::new(self, storage, Options { file_bytes: 1_000, ..Options::default() }, &|_| {})
+        let cluster_name = self.name.clone();
+        let options = Options { cluster_name, file_bytes: 1_000, unencrypted: true, ..Options::default() };
+        Worker::new(self, storage, options, &|_| {})
     }
 
     pub fn pass(&self, millis: u64) {
@@ -203,10 +239,10 @@ impl Cluster for Model {
     }
 
     async fn about(&self) -> Result<About, Error> {
-        let cluster_id = CLUSTER_ID.to_owned();
+        let (cluster_id, origin) = (self.id.clone(), self.origin.clone());
         self.call(|state| {
             let (bookmarks, time) = (state.bookmarks.clone(), Some(Time(state.wall_millis)));
-            Ok(About { cluster_id, bookmarks, time, ..About::default() })
+            Ok(About { cluster_id, origin, bookmarks, time, ..About::default() })
         })
         .await
     }

@@ -63,7 +63,7 @@ async fn upkeep_reads_no_manifest_again() {
     let (worker, before) = (cluster.worker(&storage), bucket.gets());
     assert!(worker.is_restorable().await.unwrap());
     assert_eq!(worker.fold(CLUSTER_ID).await.unwrap(), []);
-    assert_eq!(prune(&storage, CLUSTER_ID, cluster.wall_time(), None).await.unwrap(), []);
+    assert_eq!(prune(&storage, CLUSTER_ID, cluster.wall_time(), None).await.unwrap().deleted, []);
     assert_eq!(bucket.gets(), before);
 }
 

@@ -6,12 +6,15 @@
 mod bucket;
 mod clocks;
 mod cluster;
+mod families;
 mod folds;
 mod histories;
 mod import;
 mod keyspace;
+mod losses;
 mod places;
 mod rot;
+mod schedules;
 
 use std::collections::BTreeMap;
 
@@ -25,6 +28,10 @@ use proto::admin::v1::KeySpan;
 type Keys = BTreeMap<Bytes, (u64, Bytes)>;
 /// Says what is wrong.
 type Checked = Result<(), String>;
+
+fn ensure(holds: bool, otherwise: &str) -> Checked {
+    if holds { Ok(()) } else { Err(otherwise.to_owned()) }
+}
 
 /// Returns the keys that a node would have after a restore.
 async fn restore(storage: &Storage, chain: &Chain) -> Result<Keys, Error> {
@@ -47,7 +54,13 @@ async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
             rot::check_replaced_manifest(seed).await?;
             clocks::check(seed).await?;
             import::check(seed).await?;
-            histories::check(seed).await
+            histories::check(seed).await?;
+            if seed == 0 {
+                families::check().await?;
+                losses::check().await?;
+                schedules::check().await?;
+            }
+            Checked::Ok(())
         };
         checked.await.map_err(|wrong| format!("seed {seed}: {wrong}"))?;
     }

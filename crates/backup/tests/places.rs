@@ -16,7 +16,7 @@ use crate::bucket::{Bucket, Faults};
 use crate::cluster::{CLUSTER_ID, Model};
 use crate::{Checked, Keys, restore};
 
-const DAY: u64 = 86_400_000;
+pub const DAY: u64 = 86_400_000;
 
 pub fn open(seed: u64) -> (Model, Arc<Bucket>, Storage) {
     let faults = Faults::new(seed);
@@ -154,7 +154,7 @@ async fn what_a_killed_writer_leaves_in_a_folder_is_pruned_after_a_week() {
     let kept =
         [leave(&running, "3.rows#1", 6), leave(&base.layer, "mine#1.txt", 8), leave("mine", "notes#1", 8)];
     for clock_error in [0, 30 * DAY] {
-        assert_eq!(prune(&storage, CLUSTER_ID, Time(now + clock_error), None).await.unwrap(), []);
+        assert_eq!(prune(&storage, CLUSTER_ID, Time(now + clock_error), None).await.unwrap().deleted, []);
         assert!(!gone.iter().any(|path| path.exists()) && kept.iter().all(|path| path.exists()));
     }
     assert_eq!(restored(&storage, At::Latest, None).await.unwrap(), cluster.keys_at(base.timestamp));

@@ -93,6 +93,7 @@ impl Kvctl {
             "--admin-endpoint",
             &server.plan.peer,
         ]);
+        command.env("KVCTL_UNENCRYPTED", "true");
         let child = command.stdout(Stdio::null()).spawn().map_err(BenchError::file(program))?;
         Ok(Self { child, started: Instant::now() })
     }

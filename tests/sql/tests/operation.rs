@@ -23,6 +23,7 @@ pub async fn kvctl(cluster: &Cluster, arguments: &[&str]) {
     let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
     command.args(arguments).arg(format!("--endpoints={}", cluster.nodes[0].client_address()));
     command.arg(format!("--admin-endpoint={}", cluster.nodes[0].peer_address()));
+    command.env("KVCTL_UNENCRYPTED", "true");
     let output = command.output().await.unwrap();
     assert!(output.status.success(), "{output:?}");
 }

@@ -1,7 +1,7 @@
 //! A real S3 server: SeaweedFS.
 
 use std::fs::File;
-use std::net::SocketAddr;
+use std::path::Path;
 use std::process::{Child, Command};
 
 use rustix::process::Signal;
@@ -14,7 +14,7 @@ use crate::{free_address, tool_folder, wait_until};
 /// A server on loopback, with one bucket named `bucket`. It is killed when this is dropped.
 #[derive(Debug)]
 pub struct S3 {
-    address: SocketAddr,
+    endpoint: String,
     child: Child,
     folder: TempDir,
 }
@@ -22,6 +22,15 @@ pub struct S3 {
 impl S3 {
     /// Starts a server, and waits until it answers.
     pub async fn start() -> Self {
+        Self::run(None).await
+    }
+
+    /// Starts one that is reached over TLS, with the certificate and the key in this folder.
+    pub async fn with_certificate(folder: &Path) -> Self {
+        Self::run(Some(folder)).await
+    }
+
+    async fn run(certificates: Option<&Path>) -> Self {
         let (folder, address, filer) = (TempDir::new().unwrap(), free_address(), free_address());
         let credentials = json!([{ "accessKey": "id", "secretKey": "secret" }]);
         let config =
@@ -35,6 +44,15 @@ impl S3 {
             "filer.port.grpc",
             "s3.port.grpc",
         ];
+        let secure = free_address();
+        let tls = certificates.map(|of| {
+            [
+                format!("-s3.port.https={}", secure.port()),
+                format!("-s3.cert.file={}", of.join(certificates::files::CERTIFICATE).display()),
+                format!("-s3.key.file={}", of.join(certificates::files::KEY).display()),
+            ]
+        });
+        let endpoint = if tls.is_some() { format!("https://{secure}") } else { format!("http://{address}") };
         let log = File::create(folder.path().join("log")).unwrap();
         let child = Command::new(tool_folder("weed", "SEAWEEDFS_BIN").join("weed"))
             .current_dir(folder.path())
@@ -45,11 +63,12 @@ impl S3 {
             .args(["-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0"])
             .args([format!("-s3.port={}", address.port()), format!("-filer.port={}", filer.port())])
             .args(ports.map(|flag| format!("-{flag}={}", free_address().port())))
+            .args(tls.into_iter().flatten())
             .stdout(log.try_clone().unwrap())
             .stderr(log)
             .spawn()
             .unwrap();
-        let server = Self { address, child, folder };
+        let server = Self { endpoint, child, folder };
         wait_until("the S3 server answers", async || status_line(address, "GET", "/").ok()).await;
         let created = status_line(filer, "POST", "/buckets/bucket/").unwrap();
         assert!(created.contains(" 201 "), "{created}");
@@ -59,9 +78,8 @@ impl S3 {
     /// Returns the variables with which a client reaches it.
     #[must_use]
     pub fn variables(&self) -> [(&'static str, String); 3] {
-        let endpoint = format!("http://{}", self.address);
         [
-            ("AWS_ENDPOINT_URL", endpoint),
+            ("AWS_ENDPOINT_URL", self.endpoint.clone()),
             ("AWS_ACCESS_KEY_ID", "id".into()),
             ("AWS_SECRET_ACCESS_KEY", "secret".into()),
         ]

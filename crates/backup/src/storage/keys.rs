@@ -2,9 +2,10 @@
 
 use std::fmt;
 
-use data_encoding::{BASE64, HEXLOWER_PERMISSIVE};
+use data_encoding::{BASE64, BASE64URL, HEXLOWER_PERMISSIVE};
 use ring::aead::{AES_256_GCM, LessSafeKey, UnboundKey};
 
+use super::pasted::bare;
 use crate::Error;
 
 /// Tells keys apart without revealing them.
@@ -36,12 +37,18 @@ impl KeyRing {
             |problem: String| Error::Setting(format!("{problem}: make a key with `openssl rand -hex 32`"));
         let text =
             charset::decode(file).map_err(|error| wrong(format!("the key file is no text ({error})")))?;
-        let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim()).zip(1..);
-        let key = |(line, number): (&str, usize)| {
-            let decoded =
-                HEXLOWER_PERMISSIVE.decode(line.as_bytes()).or_else(|_| BASE64.decode(line.as_bytes()));
-            let key = decoded.ok().and_then(|bytes| bytes.try_into().ok()).map(Key);
-            key.ok_or_else(|| wrong(format!("line {number} of the key file is not a key of 32 bytes")))
+        let text = text.replace("\r\n", "\n");
+        let lines =
+            text.split(['\n', '\r']).map(|line| bare(line.split('#').next().unwrap_or_default())).zip(1..);
+        let key = |(line, number): (&str, usize)| match Key::parse(line.as_bytes()) {
+            Some(key) => Ok(key),
+            // `kubectl get secret` prints a file like this.
+            None if BASE64.decode(line.as_bytes()).is_ok_and(|file| Self::parse(&file).is_ok()) => {
+                Err(Error::Setting(format!(
+                    "line {number} is a whole key file in base64: decode it with `base64 -d`"
+                )))
+            }
+            None => Err(wrong(format!("line {number} of the key file is not a key of 32 bytes"))),
         };
         let keys = lines.filter(|(line, _)| !line.is_empty()).map(key).collect::<Result<Vec<_>, _>>()?;
         if keys.is_empty() { Err(wrong("the key file has no key".to_owned())) } else { Ok(Self(keys)) }
@@ -57,6 +64,12 @@ impl KeyRing {
 }
 
 impl Key {
+    fn parse(text: &[u8]) -> Option<Self> {
+        // Base64 needs its padding. Otherwise a hexadecimal key that was cut off could pass for it.
+        let encodings = [HEXLOWER_PERMISSIVE, BASE64, BASE64URL];
+        encodings.iter().find_map(|encoding| encoding.decode(text).ok()?.try_into().ok()).map(Self)
+    }
+
     pub(super) fn id(&self) -> KeyId {
         let derived = blake3::derive_key("KvCluster backup format 1: key id", &self.0);
         std::array::from_fn(|at| derived[at])
@@ -84,6 +97,12 @@ mod tests {
         for file in [hex.as_bytes(), &utf16, commented.as_bytes()] {
             assert_eq!(ids(file).unwrap(), expected);
         }
+        for file in [format!("# new\r{hex}\r"), format!("\"{hex}\""), format!("#\n\u{feff}{hex}\u{200b}")] {
+            assert_eq!(ids(file.as_bytes()).unwrap(), expected, "{file:?}");
+        }
+        assert_eq!(ids(format!("{hex} # new\r{hex} # old").as_bytes()).unwrap().len(), 2);
+        let secret = BASE64.encode(format!("{hex}\n").as_bytes());
+        assert!(ids(secret.as_bytes()).unwrap_err().to_string().contains("base64 -d"));
         for file in ["", "# none", "a password", &hex[2..]] {
             let error = ids(file.as_bytes()).unwrap_err().to_string();
             assert!(error.contains("openssl rand") && !error.contains("password"), "{error}");

@@ -1,14 +1,16 @@
 //! Finds the layers in a place, and what an unfinished one has already.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{MutexGuard, PoisonError};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
-use proto::backup::v1::Span;
+use proto::backup::v1::{Manifest, Span};
 
-use super::{AT_ONCE, Folder, MANIFEST, SPAN, Storage, VERIFIED};
+use super::{AT_ONCE, Flaw, Folder, KeyRing, MANIFEST, ROWS, SPAN, Storage, VERIFIED};
 use crate::canary::{Canary, planted};
+use crate::layer::files_of;
 use crate::{Catalog, Error, Layer, Time};
 
 /// In milliseconds.
@@ -27,6 +29,8 @@ pub(super) struct Known {
 pub(super) struct Listed {
     manifest: Option<Version>,
     verification: Option<Version>,
+    /// The fingerprints of its files of rows, combined by exclusive or.
+    files: u64,
     /// When its last object was written, in milliseconds since 1970.
     modified: u64,
 }
@@ -36,6 +40,11 @@ pub(super) struct Listed {
 struct Version {
     size: u64,
     e_tag: Option<String>,
+}
+
+/// Stands for a file, so that a listing need not keep the names of all.
+fn fingerprint(name: &str, size: u64) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((name, size))
 }
 
 /// Returns whether a name can be the id of a cluster or a layer.
@@ -72,6 +81,7 @@ impl Storage {
             match name {
                 MANIFEST => of.manifest = version,
                 VERIFIED => of.verification = version,
+                _ if object.location.extension() == Some(ROWS) => of.files ^= fingerprint(name, object.size),
                 _ => {}
             }
             of.modified = of.modified.max(object.last_modified.timestamp_millis().try_into().unwrap_or(0));
@@ -92,14 +102,29 @@ impl Storage {
                 Err(error) => catalog.add_unreadable(folder, error)?,
             }
         }
+        self.read_plain(&mut catalog).await?;
         catalog.layers.sort_by_key(|layer| (layer.timestamp, layer.wall_millis));
         catalog.load_parts_for_branches(self).await?;
         let known = catalog.layers.iter().filter_map(|layer| {
             let (folder, listed) = complete.remove_entry(&layer.folder())?;
             Some((folder, (listed, layer.clone())))
         });
-        self.known().layers = known.collect();
+        let remembered = &mut self.known().layers;
+        remembered.retain(|folder, _| cluster_id.is_some_and(|listed| folder.cluster_id != listed));
+        remembered.extend(known);
         Ok(catalog)
+    }
+
+    /// Finds out of which cluster and time the layers are that only lack encryption.
+    async fn read_plain(&self, catalog: &mut Catalog) -> Result<(), Error> {
+        let keyless = Self { keys: KeyRing::default(), ..self.clone() };
+        let plain = catalog.unreadable.iter_mut().filter(|of| of.flaw == Flaw::NotEncrypted);
+        let read = stream::iter(plain).map(async |of| {
+            let manifest = if_usable(keyless.manifest(&of.folder).await)?.flatten();
+            of.plain = manifest.map(|manifest| Box::new(Layer::of(&manifest)));
+            Ok(())
+        });
+        read.buffer_unordered(AT_ONCE).try_collect().await
     }
 
     /// Makes the next catalog read the manifest of a layer again.
@@ -127,12 +152,26 @@ impl Storage {
             return Ok(Some(layer));
         }
         let manifest = if listed.manifest.is_some() { self.manifest(folder).await? } else { None };
-        let Some(layer) = manifest.map(|manifest| Layer::of(&manifest)) else { return Ok(None) };
+        let Some(manifest) = manifest else { return Ok(None) };
         let verification = match listed.verification {
             Some(_) => if_usable(self.get_message(&folder.object(VERIFIED)).await)?,
             None => None,
         };
-        Ok(Some(Layer { verification, ..layer }))
+        let damage = self.damage(&manifest, listed).await?;
+        Ok(Some(Layer { verification, damage, ..Layer::of(&manifest) }))
+    }
+
+    /// Names a file that a layer has lost.
+    async fn damage(&self, manifest: &Manifest, listed: &Listed) -> Result<Option<String>, Error> {
+        let named = files_of(manifest).fold(0, |all, file| all ^ fingerprint(&file.name, file.stored_bytes));
+        if named == listed.files || planted(Canary::LostFilesUnnoticed) {
+            return Ok(None);
+        }
+        // An interrupted run may have left further files, and a listing may miss those that were written during it.
+        match self.check_listed(&Folder::of(manifest), files_of(manifest)).await {
+            Err(error @ Error::Object { .. }) => Ok(Some(error.to_string())),
+            checked => checked.map(|()| None),
+        }
     }
 
     /// Returns the complete spans of an unfinished layer, in order. Of those that overlap, only one is kept.

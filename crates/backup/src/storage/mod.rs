@@ -5,20 +5,24 @@
 //!   CLUSTER/LAYER/ID.span   a span that is complete, so that a repeated run can keep it
 //!   CLUSTER/LAYER/manifest  comes last
 //!   CLUSTER/LAYER/verified  the last verification of a base
+//!   CLUSTER/schedules/ID    how long a schedule needs the layers
 //! ```
 
 mod half_written;
 mod keys;
 mod listing;
 mod object;
+mod pasted;
 mod place;
 mod rows;
+mod schedules;
 
 pub use keys::KeyRing;
 pub use object::Flaw;
 pub use place::Access;
 pub use rows::Blocks;
 pub(crate) use rows::memory;
+pub(crate) use schedules::Record;
 
 use std::io;
 use std::path::PathBuf;
@@ -39,6 +43,7 @@ use place::Place;
 const MANIFEST: &str = "manifest";
 const VERIFIED: &str = "verified";
 const SPAN: &str = "span";
+const ROWS: &str = "rows";
 /// How many small objects are read at once.
 pub(crate) const AT_ONCE: usize = 16;
 /// No object is larger. Only manifests come near this.
@@ -100,6 +105,10 @@ impl Storage {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        self.keys.first().is_some()
     }
 
     fn flawed(&self, path: &Path, flaw: Flaw) -> Error {
@@ -219,13 +228,17 @@ impl Storage {
             .into_iter()
             .map(|object| object.location)
             .partition(|path| path.filename() == Some(MANIFEST));
-        for paths in [manifests, files] {
-            let mut deleted = self.store.delete_stream(stream::iter(paths.into_iter().map(Ok)).boxed());
-            while let Some(result) = deleted.next().await {
-                match result {
-                    Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
-                    Err(cause) => return Err(self.failed("delete", &folder.path(), cause)),
-                }
+        self.delete_objects(manifests, &folder.path()).await?;
+        self.delete_objects(files, &folder.path()).await
+    }
+
+    /// Deletes some objects. An error names them as `what`.
+    async fn delete_objects(&self, paths: Vec<Path>, what: &Path) -> Result<(), Error> {
+        let mut deleted = self.store.delete_stream(stream::iter(paths.into_iter().map(Ok)).boxed());
+        while let Some(result) = deleted.next().await {
+            match result {
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(cause) => return Err(self.failed("delete", what, cause)),
             }
         }
         Ok(())

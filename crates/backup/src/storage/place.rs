@@ -1,13 +1,15 @@
 //! Opens a bucket or a folder. Credentials come from the variables that the providers' own tools use.
 
 use std::collections::BTreeMap;
+use std::fs::{DirBuilder, Permissions};
 use std::io::ErrorKind;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3, Checksum};
 use object_store::azure::{AzureConfigKey as Azure, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
 use object_store::local::LocalFileSystem;
@@ -15,6 +17,8 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{ClientOptions, ObjectStore, RetryConfig};
 
+use super::listing::is_id;
+use super::pasted::{bare, flaw};
 use crate::Error;
 
 /// How long the transfer of one object may take.
@@ -23,6 +27,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(600);
 const SILENCE: Duration = Duration::from_secs(60);
 /// How often a failed call is repeated. The pauses add up to a few seconds.
 const RETRIES: usize = 7;
+/// The mode of a folder that only its owner can enter.
+const PRIVATE: u32 = 0o700;
 
 /// How to reach a place.
 #[derive(Clone, Default)]
@@ -31,7 +37,7 @@ pub struct Access {
     pub variables: BTreeMap<String, String>,
     /// Whether the credentials of the machine or the pod may be used if the variables have none.
     pub machine_credentials: bool,
-    /// Whether to create a folder that does not exist. Its parent must.
+    /// Whether to create a folder that does not exist, and to make the backups in it private. Its parent must exist.
     pub creates: bool,
 }
 
@@ -77,27 +83,47 @@ pub(super) fn open(place: &str, access: &Access) -> Result<Place, Error> {
 fn folder(path: &str, creates: bool) -> Result<Place, Error> {
     let unusable =
         |error: &dyn std::error::Error| Error::Setting(format!("the folder {path} cannot be used: {error}"));
-    match creates.then(|| std::fs::create_dir(path)) {
+    match creates.then(|| DirBuilder::new().mode(PRIVATE).create(path)) {
         Some(Err(error)) if error.kind() != ErrorKind::AlreadyExists => return Err(unusable(&error)),
         _ => {}
     }
     let folder = std::fs::read_dir(path)
         .and_then(|_| std::fs::canonicalize(path))
         .map_err(|error| unusable(&error))?;
+    if creates {
+        close_to_others(&folder);
+    }
     let store = LocalFileSystem::new_with_prefix(&folder).map_err(|error| unusable(&error))?;
     let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
     Ok(Place { store, name: folder.display().to_string(), directory: Some(folder) })
 }
 
+/// Makes the folders of the clusters in a place private. An older kvctl has left them open to all users.
+fn close_to_others(place: &std::path::Path) {
+    for entry in std::fs::read_dir(place).into_iter().flatten().flatten() {
+        if entry.file_name().to_str().is_some_and(is_id) && entry.file_type().is_ok_and(|kind| kind.is_dir())
+        {
+            // It may belong to another user, and some file systems have no modes.
+            let _ = std::fs::set_permissions(entry.path(), Permissions::from_mode(PRIVATE));
+        }
+    }
+}
+
 impl Access {
-    /// Returns the settings among the variables that begin with `prefix`. Values from files often end with a line break.
-    fn settings<K: FromStr>(&self, prefix: &str) -> Vec<(K, &str)> {
-        let set = self
-            .variables
-            .iter()
-            .filter(|(name, value)| name.starts_with(prefix) && !value.trim().is_empty());
-        set.filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, value.trim())))
-            .collect()
+    /// Returns the settings among the variables that begin with `prefix`.
+    fn settings<K: FromStr>(&self, prefix: &str) -> Result<Vec<(K, &str)>, Error> {
+        let mut settings = Vec::new();
+        for (name, value) in self.variables.iter().filter(|(name, _)| name.starts_with(prefix)) {
+            let (Ok(key), value) = (name.to_ascii_lowercase().parse(), bare(value)) else { continue };
+            if value.is_empty() {
+                continue;
+            }
+            if let Some(flaw) = flaw(name, value) {
+                return Err(Error::Setting(format!("{name} {flaw}")));
+            }
+            settings.push((key, value));
+        }
+        Ok(settings)
     }
 
     /// Refuses to go on without credentials, because the library would then ask the machine for its own.
@@ -125,15 +151,17 @@ fn built(store: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn Object
 }
 
 fn s3(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
-    let settings = access.settings("AWS_");
+    let settings = access.settings("AWS_")?;
     access.require(&settings, &[S3::AccessKeyId], "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
     let builder = AmazonS3Builder::new().with_client_options(client()).with_retry(retries());
+    // A bucket with Object Lock takes no upload without a checksum.
+    let builder = builder.with_checksum_algorithm(Checksum::SHA256);
     let builder = settings.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
     built(builder.with_bucket_name(bucket).build())
 }
 
 fn google(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
-    let settings = access.settings("GOOGLE_");
+    let settings = access.settings("GOOGLE_")?;
     let any_of = [Google::ServiceAccount, Google::ServiceAccountKey, Google::ApplicationCredentials];
     access.require(&settings, &any_of, "GOOGLE_SERVICE_ACCOUNT_KEY or GOOGLE_APPLICATION_CREDENTIALS")?;
     let builder = GoogleCloudStorageBuilder::new().with_client_options(client()).with_retry(retries());
@@ -142,7 +170,11 @@ fn google(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> 
 }
 
 fn azure(container: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
-    let settings = access.settings("AZURE_");
+    let mut settings = access.settings("AZURE_")?;
+    // Workload identity sets this variable with a slash at its end, and the library adds another one.
+    for (_, host) in settings.iter_mut().filter(|(key, _)| *key == Azure::AuthorityHost) {
+        *host = host.trim_end_matches('/');
+    }
     let advice = "AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY";
     access.require(&settings, &[Azure::AccessKey, Azure::SasKey], advice)?;
     let builder = MicrosoftAzureBuilder::new().with_client_options(client()).with_retry(retries());
@@ -179,6 +211,21 @@ mod tests {
             ["", "s3:/bucket", "s3:bucket", "s3://", "s3:///kv", "https://example.org/kv", "s3://b/../kv"]
         {
             assert!(name(place, &[]).unwrap_err().contains("is not a place"), "{place}");
+        }
+    }
+
+    #[test]
+    fn a_variable_is_read_as_it_was_saved_or_is_refused_by_its_name() {
+        for value in ["id", "\u{feff}id\r\n", "\"id\"\r", " 'id' ", "id\u{a0}\u{200b}"] {
+            let variables = [("AWS_ACCESS_KEY_ID".to_owned(), value.to_owned())].into();
+            let access = Access { variables, ..Access::default() };
+            assert!(access.settings("AWS_").unwrap() == [(S3::AccessKeyId, "id")], "{value:?}");
+        }
+        for wrong in
+            [("AWS_SESSION_TOKEN", "one\ntwo"), ("AWS_REGION", "eu–1"), ("AWS_ENDPOINT_URL", "minio:9000")]
+        {
+            let error = name("s3://bucket", &[wrong]).unwrap_err();
+            assert!(error.starts_with(wrong.0) && !error.contains(wrong.1), "{error}");
         }
     }
 

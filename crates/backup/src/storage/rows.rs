@@ -9,7 +9,7 @@ use object_store::path::Path;
 use proto::backup::v1::{File, Row, Rows};
 
 use super::object::{FORMAT, Reader, Writer};
-use super::{Flaw, Folder, KeyRing, Storage};
+use super::{Flaw, Folder, KeyRing, ROWS, Storage};
 use crate::canary::{Canary, planted};
 use crate::{Error, Piece, random_id};
 
@@ -50,7 +50,7 @@ pub struct Blocks<'a> {
 impl Storage {
     /// Stores rows as a new file of a layer.
     pub(crate) async fn write_rows(&self, folder: &Folder, rows: Vec<Row>) -> Result<File, Error> {
-        let (name, keys) = (format!("{}.rows", random_id()), self.keys.clone());
+        let (name, keys) = (format!("{}.{ROWS}", random_id()), self.keys.clone());
         let row_bytes = rows.iter().map(|row| (memory(row) - size_of::<Row>()) as u64).sum();
         let (path, count) = (folder.object(&name), rows.len() as u64);
         let encoded = tokio::task::spawn_blocking(move || encode(rows, &keys))
@@ -86,16 +86,26 @@ impl Storage {
     /// Names the first one that is not.
     pub async fn check_files(&self, pieces: &[Piece<'_>]) -> Result<(), Error> {
         for of_layer in pieces.chunk_by(|one, next| one.layer.layer == next.layer.layer) {
-            let folder = Folder::of(of_layer[0].layer);
-            let objects = self.list(&folder.path()).await?.into_iter();
-            let sizes: std::collections::BTreeMap<_, _> = objects.map(|of| (of.location, of.size)).collect();
-            for Piece { file, .. } in of_layer {
-                let path = folder.object(&file.name);
-                match sizes.get(&path) {
-                    None => return Err(self.flawed(&path, Flaw::Missing)),
-                    Some(size) if *size != file.stored_bytes => return Err(self.flawed(&path, Flaw::Damaged)),
-                    Some(_) => {}
-                }
+            let files = of_layer.iter().map(|piece| piece.file);
+            self.check_listed(&Folder::of(of_layer[0].layer), files).await?;
+        }
+        Ok(())
+    }
+
+    /// Does the same for some files of one layer.
+    pub(super) async fn check_listed(
+        &self,
+        folder: &Folder,
+        files: impl Iterator<Item = &File>,
+    ) -> Result<(), Error> {
+        let objects = self.list(&folder.path()).await?.into_iter();
+        let sizes: std::collections::BTreeMap<_, _> = objects.map(|of| (of.location, of.size)).collect();
+        for file in files {
+            let path = folder.object(&file.name);
+            match sizes.get(&path) {
+                None => return Err(self.flawed(&path, Flaw::Missing)),
+                Some(size) if *size != file.stored_bytes => return Err(self.flawed(&path, Flaw::Damaged)),
+                Some(_) => {}
             }
         }
         Ok(())

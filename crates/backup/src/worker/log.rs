@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::copy::{AT_ONCE, cuts_for_changes, remaining};
 use super::marks::{Mark, end_of};
+use super::slots::Slot;
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::chain::{Step, load_steps};
@@ -37,7 +38,7 @@ impl<C: Cluster> Worker<'_, C> {
         interval: Duration,
         mut stored: impl FnMut(&Manifest) -> bool,
     ) -> Result<(), Error> {
-        let mut mark = Mark::of_changes(&self.cluster.about().await?, self.storage.name());
+        let (_, _, Slot { changes: mut mark, .. }) = self.look().await?;
         if mark.id == 0 {
             return Err(Error::BookmarkEnded);
         }
@@ -108,9 +109,7 @@ impl<C: Cluster> Worker<'_, C> {
     /// # Errors
     /// The cluster or the storage has failed.
     pub async fn is_restorable(&self) -> Result<bool, Error> {
-        let about = self.cluster.about().await?;
-        let mark = Mark::of_changes(&about, self.storage.name());
-        let mut catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
+        let (about, mut catalog, Slot { changes: mark, .. }) = self.look().await?;
         catalog.can_restore(self.storage, &about.cluster_id, &mark.layer, mark.timestamp).await
     }
 

@@ -8,12 +8,6 @@ use proto::backup::v1::{Manifest, Part, Position};
 use super::{About, Cluster};
 use crate::Error;
 
-/// Returns the names of the bookmarks for a place: that of its changes, and that of a base.
-#[must_use]
-pub fn bookmark_names(place: &str) -> [String; 2] {
-    [place.to_owned(), format!("{place} (base)")]
-}
-
 /// Returns where a stored layer ends.
 pub(super) fn end_of(layer: &Manifest) -> Part {
     Part {
@@ -39,17 +33,7 @@ pub(super) struct Mark {
 }
 
 impl Mark {
-    pub(super) fn of_changes(about: &About, place: &str) -> Self {
-        let [name, _] = bookmark_names(place);
-        Self::find(about, name)
-    }
-
-    pub(super) fn of_base(about: &About, place: &str) -> Self {
-        let [_, name] = bookmark_names(place);
-        Self::find(about, name)
-    }
-
-    fn find(about: &About, name: String) -> Self {
+    pub(super) fn find(about: &About, name: String) -> Self {
         let found =
             about.bookmarks.iter().find(|bookmark| bookmark.name == name).cloned().unwrap_or_default();
         let Position { layer, next, etcd_revision, next_with_etcd } =

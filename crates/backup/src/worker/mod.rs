@@ -1,23 +1,27 @@
 //! Takes layers from a cluster. A worker keeps nothing itself, so it may be killed at any step, and several may run.
 //!
 //! ```text
-//!   cluster  what it needs of a cluster
-//!   marks    the bookmarks, which say where to go on
-//!   copy     reads the rows of a base or of changes
-//!   etcd     reads those of the etcd keyspace
-//!   log      takes layers continuously, and folds them
-//!   span     stores rows in files
+//!   cluster    what it needs of a cluster
+//!   admission  whether it may write to a place
+//!   slots      which bookmarks belong to that place
+//!   marks      the bookmarks, which say where to go on
+//!   copy       reads the rows of a base or of changes
+//!   etcd       reads those of the etcd keyspace
+//!   log        takes layers continuously, and folds them
+//!   span       stores rows in files
 //! ```
 
+mod admission;
 mod cluster;
 mod copy;
 mod etcd;
 mod log;
 mod marks;
+mod slots;
 mod span;
 
 pub use cluster::{About, Cluster, Page};
-pub use marks::bookmark_names;
+pub use slots::{bookmarks_named, bookmarks_of};
 
 use std::cell::Cell;
 use std::num::NonZeroU64;
@@ -31,6 +35,7 @@ use crate::etcd::has_lost_etcd;
 use crate::storage::Storage;
 use crate::{Catalog, Error, Time, random_id};
 use marks::{Mark, end_of};
+use slots::Slot;
 
 /// How often a run starts over, because another worker has moved a bookmark or because it has ended.
 const ATTEMPTS: usize = 20;
@@ -57,11 +62,21 @@ pub struct Options {
     pub bytes_per_second: Option<NonZeroU64>,
     /// A file ends once its rows take this much memory.
     pub file_bytes: usize,
+    /// Whether a new place may be begun without keys.
+    pub unencrypted: bool,
+    /// Whether the cluster may begin its backups beside those of another one with its name that is not its ancestor.
+    pub beside_others: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { cluster_name: String::new(), bytes_per_second: None, file_bytes: 32 << 20 }
+        Self {
+            cluster_name: String::new(),
+            bytes_per_second: None,
+            file_bytes: 32 << 20,
+            unencrypted: false,
+            beside_others: false,
+        }
     }
 }
 
@@ -72,6 +87,8 @@ pub struct Report {
     pub layers: Vec<Manifest>,
     /// The times between which nothing can be restored, if it could not go on from the earlier layers.
     pub gap: Option<(Time, Time)>,
+    /// Whether the place had no bookmark, while another place with the same name has one.
+    pub has_neighbours: bool,
 }
 
 /// Backs up one cluster to one place.
@@ -106,13 +123,20 @@ impl<'a, C: Cluster> Worker<'a, C> {
         }
     }
 
-    async fn attempt(&self, wanted: Wanted, report: &mut Report) -> Result<(), Error> {
+    /// Returns the cluster, its layers in the place, and its bookmarks for the place.
+    async fn look(&self) -> Result<(About, Catalog, Slot), Error> {
         let about = self.cluster.about().await?;
         // Read after the bookmarks, so that it has the layers which they name.
         let mut catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
-        catalog.check_keys()?;
-        let (mut mark, base) =
-            (Mark::of_changes(&about, self.storage.name()), Mark::of_base(&about, self.storage.name()));
+        let slot = Slot::of(&about, self.storage, &mut catalog).await?;
+        Ok((about, catalog, slot))
+    }
+
+    async fn attempt(&self, wanted: Wanted, report: &mut Report) -> Result<(), Error> {
+        let (about, mut catalog, slot) = self.look().await?;
+        self.check_place(&about, &catalog).await?;
+        report.has_neighbours = slot.changes.id == 0 && slot.has_neighbours(&about, self.storage.name());
+        let Slot { changes: mut mark, base } = slot;
         if let Some(newest) =
             catalog.layers.last().filter(|_| planted(Canary::ParentFromPlace) && mark.id > 0)
         {
@@ -251,6 +275,6 @@ impl<'a, C: Cluster> Worker<'a, C> {
 
 /// Returns the times between the earlier layers and a base that does not go on from them.
 fn gap_before(catalog: &Catalog, base: &Manifest) -> Option<(Time, Time)> {
-    let ends = catalog.branches().into_iter().filter_map(|branch| Some(branch.interval()?.1));
+    let ends = catalog.branches().into_iter().filter_map(|branch| Some(branch.intervals().pop()?.1));
     ends.filter(|end| end.0 < base.wall_millis).max().map(|end| (end, Time(base.wall_millis)))
 }

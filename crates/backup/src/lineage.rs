@@ -1,0 +1,125 @@
+//! How the clusters in a place descend from each other. A restore or a recovery gives a cluster a new id, and its result
+//! may take the place of its source, or be a copy for a drill while the source lives on.
+
+use std::collections::BTreeMap;
+
+use proto::admin::v1::Origin;
+
+use crate::canary::{Canary, planted};
+use crate::worker::MAX_CLOCK_SKEW;
+use crate::{Catalog, Layer};
+
+/// A source that has stored nothing for so long is taken to be gone, in milliseconds.
+const SILENCE: u64 = 7 * 86_400_000;
+
+/// What the layers of one cluster say about it.
+#[derive(Clone, Copy, Default)]
+struct Life<'a> {
+    /// The last name that it was given. Empty if it never had one.
+    name: &'a str,
+    origin: Option<&'a Origin>,
+    /// The time of its newest layer, in milliseconds since 1970.
+    last: u64,
+}
+
+/// The clusters in a place, by their id.
+pub(crate) struct Lineage<'a>(BTreeMap<&'a str, Life<'a>>);
+
+impl<'a> Lineage<'a> {
+    pub(crate) fn of(catalog: &'a Catalog) -> Self {
+        let mut lives = BTreeMap::<_, Life<'_>>::new();
+        for Layer { cluster_id, cluster_name, origin, wall_millis, .. } in
+            catalog.plain_layers().chain(&catalog.layers)
+        {
+            let life = lives.entry(cluster_id.as_str()).or_default();
+            (life.origin, life.last) = (origin.as_deref(), life.last.max(*wall_millis));
+            if !cluster_name.is_empty() {
+                life.name = cluster_name;
+            }
+        }
+        Self(lives)
+    }
+
+    /// Returns the clusters that an origin leads back to, the latest first. Each comes with the time by which it had
+    /// stored its last layer, unless it lived on.
+    fn line(&self, mut next: Option<&'a Origin>) -> Vec<(&'a str, u64)> {
+        let mut line = Vec::new();
+        // The limit ends a cycle, which only a forged manifest could make.
+        for _ in 0..=self.0.len() {
+            let Some(origin) = next.take() else { break };
+            // A recovery follows the last layer within moments, so the clocks matter there.
+            let skew = if origin.superseded.is_empty() { 0 } else { MAX_CLOCK_SKEW };
+            for id in [&origin.cluster_id].into_iter().chain(origin.superseded.iter().rev()) {
+                line.push((id.as_str(), origin.wall_millis.saturating_add(skew)));
+                if let Some(life) = self.0.get(id.as_str()) {
+                    next = life.origin;
+                    break;
+                }
+            }
+        }
+        line
+    }
+
+    /// Returns the ancestors of a cluster with this origin, whether or not they have layers that can be read.
+    pub(crate) fn ancestors_by(&self, origin: Option<&'a Origin>) -> Vec<&'a str> {
+        self.line(origin).into_iter().map(|(id, _)| id).collect()
+    }
+
+    /// Returns the ancestors of a cluster that has layers.
+    pub(crate) fn ancestors(&self, cluster_id: &str) -> Vec<&'a str> {
+        self.ancestors_by(self.0.get(cluster_id).and_then(|life| life.origin))
+    }
+
+    /// Returns the ancestors whose place a cluster has taken, the latest first. They had its name, and have stored
+    /// nothing since.
+    pub(crate) fn replaced_by(&self, cluster_id: &str) -> Vec<&'a str> {
+        let Some(heir) = self.0.get(cluster_id) else { return Vec::new() };
+        let line = self.line(heir.origin).into_iter();
+        let known = line.filter_map(|(id, ended)| Some((id, self.0.get(id)?, ended)));
+        let replaced = known.take_while(|(id, life, ended)| {
+            *id != cluster_id
+                && (life.name == heir.name || planted(Canary::CopyReplacesSource))
+                && (life.last <= *ended || planted(Canary::LivingSourceReplaced))
+        });
+        replaced.map(|(id, ..)| id).collect()
+    }
+
+    /// Returns those of them whose layers now count as its own. Until a source has been silent for long, it may only be
+    /// waiting for its next backup.
+    pub(crate) fn former_ids(&self, cluster_id: &str) -> Vec<&'a str> {
+        let last = |id: &str| self.0.get(id).map_or(0, |life| life.last);
+        let is_gone = |id: &&str| {
+            last(id).saturating_add(SILENCE) <= last(cluster_id) || planted(Canary::SourcePrunedAtOnce)
+        };
+        self.replaced_by(cluster_id).into_iter().take_while(is_gone).collect()
+    }
+
+    /// Returns the cluster with this name that has stored a layer last.
+    pub(crate) fn newest_named(&self, name: &str) -> Option<&'a str> {
+        self.0
+            .iter()
+            .filter(|(_, life)| life.name == name)
+            .max_by_key(|(_, life)| life.last)
+            .map(|(id, _)| *id)
+    }
+}
+
+impl Catalog {
+    /// Returns the cluster whose place this one has taken after a restore or a recovery, if that has layers here.
+    #[must_use]
+    pub fn predecessor(&self, cluster_id: &str) -> Option<&str> {
+        Lineage::of(self).replaced_by(cluster_id).first().copied()
+    }
+
+    /// Returns the ids of the clusters with this name or id, or of all, without those that another of them has replaced.
+    #[must_use]
+    pub fn current_clusters(&self, cluster: Option<&str>) -> Vec<&str> {
+        let mut ids = Vec::from_iter(self.branches_of(cluster).iter().map(|of| of.head.cluster_id.as_str()));
+        ids.sort_unstable();
+        ids.dedup();
+        let lineage = Lineage::of(self);
+        let replaced = Vec::from_iter(ids.iter().flat_map(|id| lineage.replaced_by(id)));
+        ids.retain(|id| !replaced.contains(id));
+        ids
+    }
+}

@@ -1,0 +1,147 @@
+//! Deletes the layers that a cluster no longer needs, also those under its former ids.
+//!
+//! ```text
+//!   schedules  how long each schedule needs them
+//!   expiry     which layers that leaves
+//! ```
+
+mod expiry;
+mod schedules;
+
+pub use schedules::{forget_schedule, record_schedule};
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use proto::backup::v1::Schedule;
+
+use crate::canary::{Canary, planted};
+use crate::lineage::Lineage;
+use crate::storage::{Folder, Storage};
+use crate::{Catalog, Error, Layer, Time, Unreadable};
+use expiry::Window;
+use schedules::{RENEWAL, kept_millis, longest};
+
+const HOUR: u64 = 3_600_000;
+/// How long an unfinished layer or file stays after it was last written to, in milliseconds.
+const UNFINISHED: u64 = 7 * 24 * HOUR;
+/// How far ages are counted past the newest layer, in milliseconds.
+const PAST_NEWEST: u64 = HOUR;
+
+/// What [`prune`] has done.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Pruned {
+    /// The layers that it has deleted.
+    pub deleted: Vec<Folder>,
+    /// The schedule for which it has kept layers longer than it was asked to.
+    pub kept_for: Option<Schedule>,
+}
+
+fn millis(duration: Duration) -> u64 {
+    duration.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+/// Returns the time from which ages count back. The clock may be far ahead, and nothing that is deleted comes back.
+fn present(catalog: &Catalog, Time(now): Time) -> u64 {
+    let newest = catalog.layers.iter().map(|layer| layer.wall_millis).max();
+    let newest = newest.filter(|_| !planted(Canary::FastClockPrunes));
+    newest.map_or(now, |newest| now.min(newest.saturating_add(PAST_NEWEST)))
+}
+
+/// Returns the layers that take the place of the expired ones: their folded hours, or all if whole states expire.
+fn replacements<'a>(catalog: &'a Catalog, expired: &[Folder]) -> impl Iterator<Item = &'a Layer> {
+    let folded = BTreeMap::from_iter(catalog.folded().into_iter().map(|(part, whole)| (&part.id, &whole.id)));
+    let unfinished = BTreeSet::from_iter(catalog.unfinished.iter().map(|(folder, _)| folder));
+    let complete = expired.iter().filter(|folder| !unfinished.contains(folder));
+    let hours: Option<BTreeSet<_>> = complete.map(|folder| folded.get(&folder.layer).copied()).collect();
+    catalog.layers.iter().filter(move |layer| hours.as_ref().is_none_or(|hours| hours.contains(&layer.id)))
+}
+
+async fn readable_catalog(storage: &Storage, cluster_id: &str) -> Result<Catalog, Error> {
+    let catalog = storage.catalog(Some(cluster_id)).await?;
+    match catalog.unreadable.iter().find(|of| of.plain.is_none()) {
+        Some(Unreadable { why, .. }) => Err(Error::Unreadable(format!(
+            "nothing was pruned: {why}. If that layer is of no use, delete its folder"
+        ))),
+        None => Ok(catalog),
+    }
+}
+
+/// Returns the id of the cluster whose layers are in `own`, and then its former ids, the latest first.
+async fn family(storage: &Storage, cluster_id: &str, own: &Catalog) -> Result<Vec<String>, Error> {
+    let mut family = vec![cluster_id.to_owned()];
+    if own.layers.iter().any(|layer| layer.origin.is_some()) {
+        let place = storage.catalog(None).await?;
+        family.extend(Lineage::of(&place).former_ids(cluster_id).into_iter().map(str::to_owned));
+    }
+    Ok(family)
+}
+
+/// Returns the layers of a catalog that have expired, also after a second look.
+async fn confirmed(
+    storage: &Storage,
+    cluster_id: &str,
+    catalog: &Catalog,
+    window: Window,
+) -> Result<Vec<Folder>, Error> {
+    let mut expired = window.expired(catalog);
+    if !expired.is_empty() {
+        // A manifest may have rotted since it was read, and the layers that it replaces would then be needed.
+        replacements(catalog, &expired).for_each(|layer| storage.forget(&layer.folder()));
+        let confirmed = BTreeSet::from_iter(window.expired(&readable_catalog(storage, cluster_id).await?));
+        expired.retain(|folder| confirmed.contains(folder));
+    }
+    Ok(expired)
+}
+
+/// Deletes what is not needed to restore any state of the last `keep_for`, which ends at most an hour after the
+/// newest layer. If a schedule has recorded a longer time, that counts. Without `keep_for`, every state stays restorable.
+///
+/// # Errors
+/// The storage has refused a call. Or a manifest cannot be read, so that nobody knows which layers it needs.
+pub async fn prune(
+    storage: &Storage,
+    cluster_id: &str,
+    now: Time,
+    keep_for: Option<Duration>,
+) -> Result<Pruned, Error> {
+    storage.forget_daily(now);
+    let own = readable_catalog(storage, cluster_id).await?;
+    let family = family(storage, cluster_id, &own).await?;
+    let family = Vec::from_iter(family.iter().map(String::as_str));
+    let (present, asked) = (present(&own, now), keep_for.map_or(u64::MAX, millis));
+    let records = if keep_for.is_some() { storage.records(&family).await? } else { Vec::new() };
+    let kept_for = longest(&records, present)
+        .filter(|of| kept_millis(of) > asked && !planted(Canary::OtherScheduleIgnored));
+    let window =
+        Window { cutoff: present.saturating_sub(kept_for.map_or(asked, kept_millis)), present, now: now.0 };
+    let mut deleted = Vec::new();
+    let mut delete = async |cluster_id: &str, expired: Vec<Folder>| {
+        for folder in expired {
+            storage.delete(&folder).await?;
+            deleted.push(folder);
+        }
+        storage.delete_half_written(cluster_id, Time(present.saturating_sub(UNFINISHED))).await
+    };
+    delete(cluster_id, confirmed(storage, cluster_id, &own, window).await?).await?;
+    let covering = own.bases().rfind(|base| base.wall_millis <= window.cutoff && base.damage.is_none());
+    // The oldest goes first, because only the layers of each cluster lead to the one before it.
+    for former_id in family[1..].iter().rev() {
+        let former = readable_catalog(storage, former_id).await?;
+        let expired = match covering {
+            Some(base) => {
+                // It takes the place of all of them, so it must not have rotted.
+                storage.manifest_of(base).await?;
+                let layers = former.plain_layers().chain(&former.layers);
+                layers.map(Layer::folder).chain(window.abandoned(&former)).collect()
+            }
+            None => confirmed(storage, former_id, &former, window).await?,
+        };
+        delete(former_id, expired).await?;
+    }
+    for record in records.iter().filter(|of| of.schedule.wall_millis.saturating_add(RENEWAL) < window.cutoff)
+    {
+        storage.delete_record(record).await?;
+    }
+    Ok(Pruned { deleted, kept_for: kept_for.cloned() })
+}
