@@ -11,10 +11,8 @@ spec:
   etcd:
     enabled: true
   tls:
-    mode: Required
     secrets:
       clientAuthority: company-authority
-  access: Enforced
 ---
 apiVersion: kvcluster.dev/v1alpha1
 kind: KvAccess

@@ -116,15 +116,17 @@ spec:
   paused: false
 
   tls:
-    mode: Required # or Permissive, or "Off", which needs its quotes
-    # Optional: your own certificates for the client port, for example from cert-manager.
+    mode: Required # or Permissive, which also admits clients without TLS
     secrets:
+      # Optional: the cluster's authority, so that a rebuilt cluster has the same one.
+      authority: orders-own-authority
+      # Optional: your own certificates for the client port, for example from cert-manager.
       server: orders-server
       clientAuthority: company-authority
     certificateLifetime: 2160h
     authorityLifetime: 87600h
 
-  # Refuses every call that no KvAccess grants. Report only counts such calls, and Open allows everything.
+  # Refuses every call that no KvAccess grants. Report only counts such calls, and Open allows all keys.
   access: Enforced
 
   # Logs administrative calls.
@@ -133,9 +135,10 @@ spec:
   # Refuses tokens that were issued for longer. A token cannot be revoked.
   maxTokenLifetime: 2h
 
-  # Gateways that speak PostgreSQL's protocol. They need access to be set.
+  # Gateways that speak PostgreSQL's protocol.
   sql:
     replicas: 2
+    passwordSecret: orders-own-password
     resources:
       limits:
         memory: 1Gi

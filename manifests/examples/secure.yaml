@@ -1,4 +1,5 @@
-# A cluster that accepts only TLS and refuses whatever is not granted. docs/develop/connect.md shows the application's side.
+# A cluster with your own authority and SQL password, so that applications still connect after it was rebuilt.
+# docs/operate/secure.md shows how to make the two Secrets, and docs/develop/connect.md the application's side.
 apiVersion: kvcluster.dev/v1alpha1
 kind: KvCluster
 metadata:
@@ -8,8 +9,10 @@ spec:
   storage:
     size: 1Gi
   tls:
-    mode: Required
-  access: Enforced
+    secrets:
+      authority: kv-own-authority
+  sql:
+    passwordSecret: kv-own-password
 ---
 apiVersion: kvcluster.dev/v1alpha1
 kind: KvAccess

@@ -1,4 +1,4 @@
-//! Maintains the SQL gateways of a cluster. `security::gateways` has their Secrets and their grant.
+//! Maintains the SQL gateways of a cluster. `security` has their Secrets and their grant.
 
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
@@ -49,13 +49,13 @@ impl Maintainer<'_> {
         Ok(waiting(&deployment))
     }
 
-    /// The Service comes first and goes last, so the cache tells whether there is anything to remove.
+    /// The Service comes first and goes last, so the cache tells whether there is anything to remove. The password
+    /// stays, like the tables.
     async fn remove_gateways(self, name: &str) -> Result<(), Error> {
         if self.cached(&self.caches.services, name).is_some_and(|service| self.live.owns(&*service)) {
             self.remove::<Deployment>(name).await?;
             self.remove::<PodDisruptionBudget>(name).await?;
             self.remove::<Secret>(&names::gateway_secret(self.live.cluster)).await?;
-            self.remove::<Secret>(name).await?;
             self.remove::<Service>(name).await?;
         }
         Ok(())
@@ -67,6 +67,11 @@ impl Maintainer<'_> {
             None => Ok(()),
         }
     }
+}
+
+/// Returns the image of the gateways, unless some of them may still run an earlier one.
+pub(crate) fn runs_only(deployment: &Deployment) -> Option<&str> {
+    gateways::image(deployment).filter(|_| waiting(deployment).is_none())
 }
 
 fn waiting(deployment: &Deployment) -> Option<Waiting> {

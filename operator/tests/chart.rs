@@ -61,6 +61,7 @@ fn every_field_exists_in_kubernetes() {
             "ServiceAccount" => known::<ServiceAccount>(&object),
             "ValidatingAdmissionPolicy" => known::<ValidatingAdmissionPolicy>(&object),
             "ValidatingAdmissionPolicyBinding" => known::<ValidatingAdmissionPolicyBinding>(&object),
+            "KvAccess" => known::<operator::api::KvAccess>(&object),
             // Custom resources of the Prometheus operator.
             "PodMonitor" | "PrometheusRule" => continue,
             other => panic!("{other}: add the type of this kind here"),
@@ -154,7 +155,9 @@ fn assert_restricted(pod: &PodSpec) {
     assert_eq!(security.seccomp_profile.as_ref().unwrap().type_, "RuntimeDefault");
     assert_eq!(pod.enable_service_links, Some(false));
     assert!(pod.host_network.is_none() && pod.host_pid.is_none() && pod.host_ipc.is_none());
-    assert!(pod.volumes.is_none());
+    assert!(
+        pod.volumes.iter().flatten().all(|volume| volume.projected.is_some() || volume.empty_dir.is_some())
+    );
     for container in &pod.containers {
         let security = container.security_context.as_ref().unwrap();
         assert_eq!(security.allow_privilege_escalation, Some(false));

@@ -166,6 +166,31 @@ impl Authority {
         Ok(Self { pair, about, issuer })
     }
 
+    /// Like [`Authority::load`], for an authority that somebody else has made and that clients will trust on its own.
+    ///
+    /// # Errors
+    /// The certificate or the key is invalid, or some clients would refuse what this authority signs.
+    pub fn load_root(pair: Pair) -> Result<Self, Error> {
+        let authority = Self::load(pair)?;
+        let all = pem::blocks(&authority.pair.certificate, pem::CERTIFICATE);
+        let [only] = all.as_slice() else {
+            return Err(invalid("there must be one certificate, without a chain"));
+        };
+        let (_, parsed) = parse_x509_certificate(only).map_err(|_| invalid(Unreadable::Damaged))?;
+        if !parsed.is_ca() {
+            return Err(invalid("the certificate lacks the basic constraint CA:TRUE"));
+        }
+        // OpenSSL does not trust an intermediate authority without its root, which could then vouch for members too.
+        if parsed.subject() != parsed.issuer() {
+            return Err(invalid("the certificate is not self-signed"));
+        }
+        if authority.issuer.key().algorithm() == &rcgen::PKCS_ED25519 {
+            return Err(invalid("PostgreSQL's channel binding does not work with Ed25519: use ECDSA or RSA"));
+        }
+        let flaw = authority.about.flaw(OffsetDateTime::now_utc().unix_timestamp());
+        flaw.map_or(Ok(authority), |flaw| Err(invalid(flaw)))
+    }
+
     /// Returns the certificate of the authority, which everyone may know, and its key.
     #[must_use]
     pub fn pair(&self) -> &Pair {
@@ -250,6 +275,33 @@ mod tests {
         let other = Authority::new("kv", Duration::days(1)).unwrap();
         let mixed = Pair { key: other.pair().key.clone(), ..authority.pair().clone() };
         assert!(Authority::load(mixed).is_err());
+    }
+
+    #[test]
+    fn a_root_has_to_suit_all_clients() {
+        let root = Authority::new("kv", Duration::DAY).unwrap();
+        Authority::load_root(root.pair().clone()).unwrap();
+        let mut below = params("below", Vec::new(), Duration::DAY).unwrap();
+        below.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let key = new_key().unwrap();
+        let below = Pair {
+            certificate: below.signed_by(&key, &root.issuer).unwrap().pem(),
+            key: key.serialize_pem(),
+        };
+        let edwards = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap();
+        for (pair, why) in [
+            (
+                Pair { certificate: below.certificate.clone() + &root.pair.certificate, ..below.clone() },
+                "chain",
+            ),
+            (below, "self-signed"),
+            (root.sign("app", &Purpose::Client, Duration::DAY).unwrap(), "CA:TRUE"),
+            (Authority::with_key("kv", Duration::DAY, edwards).unwrap().pair, "Ed25519"),
+            (Authority::new("kv", -Duration::MINUTE).unwrap().pair, "expired"),
+        ] {
+            let refusal = Authority::load_root(pair).err().unwrap().to_string();
+            assert!(refusal.contains(why), "{refusal}");
+        }
     }
 
     #[test]

@@ -187,6 +187,14 @@ canaries::canaries! {
     FirstPolicyOpens,
     /// Access is enforced although the grants could not be read.
     EnforcedWithoutGrants,
+    /// A new cluster whose spec sets no modes is open.
+    NewClusterOpen,
+    /// Members go on without TLS if the spec or the policy turns it off.
+    MembersStayPlain,
+    /// The operator makes an authority of its own while that of the user cannot be read.
+    SuppliedAuthorityBypassed,
+    /// An authority of the user signs as soon as it is supplied.
+    SuppliedAuthoritySignsAtOnce,
     /// A member is replaced for a silence that certificates have caused.
     CertificateTroubleIsDeath,
     /// An authority of clients that the user has only taken away stays trusted as if it had been replaced.

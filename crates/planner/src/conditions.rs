@@ -78,6 +78,8 @@ pub enum Kind {
     ClockSkew,
     /// A certificate is refused, cannot be renewed, or expires soon.
     CertificateTrouble,
+    /// Callers get in without TLS or without a grant.
+    Open,
     /// No majority of the voters can be reached.
     QuorumLost,
     /// The operator makes no changes.
@@ -109,6 +111,7 @@ impl Kind {
             Self::VolumesTooSmall => "VolumesTooSmall",
             Self::ClockSkew => "ClockSkew",
             Self::CertificateTrouble => "CertificateTrouble",
+            Self::Open => "Open",
             Self::QuorumLost => "QuorumLost",
             Self::Paused => "Paused",
             Self::Reconciling => "Reconciling",
@@ -148,6 +151,7 @@ pub(crate) fn all(
             )
         }),
         security::condition(observed),
+        security::open(observed),
         quorum_lost(observed, members),
         when(Kind::Paused, observed.spec.paused, "Asked", "NotAsked", || {
             "spec.paused is set: the operator makes no changes".to_owned()

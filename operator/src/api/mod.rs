@@ -26,7 +26,9 @@ pub use raft::{RaftTimings, ReadMode};
 pub use ranges::RangesStatus;
 pub use regions::RegionRule;
 pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus};
-pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TlsMode};
+pub use security::{
+    AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TOKEN_HOURS, TlsMode,
+};
 pub use spec::{KvCluster, KvClusterSpec};
 pub use sql::Sql;
 pub use status::{

@@ -12,6 +12,8 @@ use super::raft::{IS_TIME, time, time_rule};
 pub const CERTIFICATE_HOURS: i64 = 2_160;
 /// The default of `tls.authorityLifetime`: ten years.
 pub const AUTHORITY_HOURS: i64 = 87_600;
+/// The default of `maxTokenLifetime`. The kubelet renews every projected token within this time anyway.
+pub const TOKEN_HOURS: u32 = 24;
 
 /// Encryption of connections.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -30,14 +32,12 @@ pub const AUTHORITY_HOURS: i64 = 87_600;
     )
 )]
 pub struct Tls {
-    /// Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
-    /// operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
-    /// needs its quotes.
+    /// Required: clients have to use TLS. Permissive: they may. Off means the same as Permissive, because members and the
+    /// operator always use TLS. If this is not set, a new cluster is Required, and any other keeps its mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<TlsMode>,
 
-    /// Your own certificates for the client port, in Secrets beside the KvCluster. Members and the operator always use
-    /// the cluster's own authority.
+    /// Your own authority and certificates, in Secrets beside the KvCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<TlsSecrets>,
 
@@ -65,51 +65,57 @@ pub struct Tls {
     pub authority_lifetime: Option<Duration>,
 }
 
-/// Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
-/// operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
-/// needs its quotes.
+/// Required: clients have to use TLS. Permissive: they may. Off means the same as Permissive, because members and the
+/// operator always use TLS. If this is not set, a new cluster is Required, and any other keeps its mode.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsMode {
-    /// Members and the operator use TLS, and clients may.
+    /// Clients may use TLS.
     Permissive,
-    /// Everybody has to use TLS.
+    /// Clients have to use TLS.
     Required,
-    /// Members and the operator do not use TLS.
+    /// The same as Permissive.
     Off,
 }
 
-/// Secrets with certificates for the client port.
+/// Secrets with the user's certificates.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct TlsSecrets {
+    /// Secret with the self-signed certificate (tls.crt) and the key (tls.key) of the cluster's authority, so that a
+    /// rebuilt cluster has the same one. Its key gives every right: use it for nothing else. Default: the operator makes
+    /// an authority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = secret_name("tls.secrets.authority"))]
+    pub authority: Option<String>,
+
     /// Secret with the certificate that clients see (tls.crt), its key (tls.key), and optionally its authority (ca.crt).
     /// The certificate needs the names `NAME.NAMESPACE.svc`, `NAME-peers.NAMESPACE.svc` and
     /// `*.NAME-peers.NAMESPACE.svc`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
-    #[x_kube(validation = secret_name("server"))]
+    #[x_kube(validation = secret_name("tls.secrets.server"))]
     pub server: Option<String>,
 
-    /// Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-    /// a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
+    /// Secret whose ca.crt has the authorities that sign certificates of clients, besides the cluster's own. An
+    /// authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
-    #[x_kube(validation = secret_name("clientAuthority"))]
+    #[x_kube(validation = secret_name("tls.secrets.clientAuthority"))]
     pub client_authority: Option<String>,
 }
 
-fn secret_name(field: &str) -> Rule {
-    let message =
-        format!("tls.secrets.{field} must be the name of a Secret in the namespace of the KvCluster");
+pub(super) fn secret_name(field: &str) -> Rule {
+    let message = format!("{field} must be the name of a Secret in the namespace of the KvCluster");
     Rule::new("self.matches('^[a-z0-9][-.a-z0-9]*$')").message(message.as_str())
 }
 
-/// Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that are
-/// not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster is
-/// Open.
+/// Whether the grants of KvAccess objects count. Enforced: calls that are not granted are refused. Report: they are
+/// counted. Open: everybody may read and write all keys. Administration always needs its right. If this is not set, a new
+/// cluster is Enforced, and any other keeps its mode.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// Everybody may do everything.
+    /// Everybody may read and write all keys.
     Open,
     /// Calls that are not granted are counted.
     Report,

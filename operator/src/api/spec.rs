@@ -16,7 +16,7 @@ use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
 use super::ranges::RangesSpec;
 use super::regions;
-use super::security::{Access, Tls, TlsMode};
+use super::security::{Access, Tls, TlsSecrets};
 use super::sql::Sql;
 use super::status::KvClusterStatus;
 use super::storage::{RetainedVolumes, Storage};
@@ -149,14 +149,17 @@ use super::storage::{RetainedVolumes, Storage};
     validation = Rule::new(
         "!has(self.spec.regions) || self.spec.regions.all(name, size(self.metadata.name) + size(name) <= 59)"
     )
-    .message("the names of a KvCluster and of a region can have at most 59 characters together")
+    .message("the names of a KvCluster and of a region can have at most 59 characters together"),
+    validation = Rule::new(
+        "!has(self.spec.sql) || has(self.spec.access) || has(oldSelf.spec.sql) || !has(oldSelf.status) || \
+         !has(oldSelf.status.security) || oldSelf.status.security.?accessEnforced.orValue(false)"
+    )
+    .message(
+        "to add sql to an open cluster, set access: unless that is Enforced, whoever reaches the members can bypass the \
+         passwords of SQL"
+    )
 )]
 #[x_kube(
-    validation = Rule::new("!(has(self.access) && self.access == 'Enforced' && has(self.tls) && has(self.tls.mode) && self.tls.mode == 'Off')")
-        .message("access cannot be Enforced while tls.mode is Off, because anybody could pose as a member"),
-    validation = Rule::new("!has(self.sql) || has(self.access)").message(
-        "sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL"
-    ),
     validation = Rule::new(
         "!has(self.ranges) || !has(self.ranges.rules) || self.ranges.rules.all(rule, has(self.regions) && \
          rule.regions.all(name, name in self.regions) && \
@@ -330,9 +333,9 @@ pub struct KvClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
 
-    /// Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that
-    /// are not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster
-    /// is Open.
+    /// Whether the grants of KvAccess objects count. Enforced: calls that are not granted are refused. Report: they are
+    /// counted. Open: everybody may read and write all keys. Administration always needs its right. If this is not set, a
+    /// new cluster is Enforced, and any other keeps its mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<Access>,
 
@@ -340,7 +343,7 @@ pub struct KvClusterSpec {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub audit: bool,
 
-    /// Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.
+    /// Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: 24h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "raft::time")]
     #[x_kube(
@@ -352,7 +355,7 @@ pub struct KvClusterSpec {
     pub max_token_lifetime: Option<Duration>,
 
     /// Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
-    /// keeps the tables.
+    /// keeps the tables and the password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql: Option<Sql>,
 
@@ -383,6 +386,12 @@ impl KvClusterSpec {
         self.etcd.as_ref()?.retention
     }
 
+    /// Returns the names of the Secrets with the user's certificates.
+    #[must_use]
+    pub fn tls_secrets(&self) -> TlsSecrets {
+        self.tls.as_ref().and_then(|tls| tls.secrets.clone()).unwrap_or_default()
+    }
+
     /// Whether it asks for a part of the policy other than modes and grants.
     #[must_use]
     pub fn refines_access(&self) -> bool {
@@ -392,10 +401,7 @@ impl KvClusterSpec {
     /// Whether it asks for something that members cannot do without certificates.
     #[must_use]
     pub fn asks_for_tls(&self) -> bool {
-        match &self.tls {
-            Some(tls) => tls.mode != Some(TlsMode::Off),
-            None => self.access.is_some_and(|access| access != Access::Open),
-        }
+        self.tls.is_some() || self.access.is_some_and(|access| access != Access::Open)
     }
 }
 

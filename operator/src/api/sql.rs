@@ -4,6 +4,8 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
+use super::security::secret_name;
+
 /// SQL gateways.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -23,6 +25,13 @@ pub struct Sql {
         .message("the memory limit of a gateway must be at least 192Mi")
     )]
     pub resources: Option<ResourceRequirements>,
+
+    /// Secret whose entry `password` is the password of the superuser `admin`, so that a rebuilt cluster has the same one.
+    /// Default: the operator makes a password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = secret_name("sql.passwordSecret"))]
+    pub password_secret: Option<String>,
 }
 
 fn default_replicas() -> u32 {

@@ -19,6 +19,9 @@ pub enum Failure {
         /// The error of the client.
         source: client::Error,
     },
+    /// The authority of the cluster cannot be stored for the client.
+    #[error("cannot write the authority of the cluster to --authority-file: {0}")]
+    Authority(#[source] std::io::Error),
     /// Something did not happen in time.
     #[error("timed out waiting for {what} (test.timeout); last seen: {last}")]
     TooLong {

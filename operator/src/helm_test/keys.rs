@@ -1,6 +1,6 @@
 //! The keys that the test writes and reads, through the same client as an application.
 
-use client::Client;
+use client::{Client, Tls};
 use tokio::time::Instant;
 
 use super::wait::wait_until;
@@ -17,10 +17,16 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Connects to the client Service of the cluster.
-    pub async fn connect(options: &HelmTestOptions, until: Instant) -> Result<Self, Failure> {
+    /// Connects to the client Service of the cluster, with TLS and a token.
+    pub async fn connect(
+        options: &HelmTestOptions,
+        authority: &str,
+        until: Instant,
+    ) -> Result<Self, Failure> {
+        std::fs::write(&options.authority_file, authority).map_err(Failure::Authority)?;
+        let tls = Tls::new().authorities(&options.authority_file);
         let address = format!("{}.{}.svc:{CLIENT_PORT}", options.cluster, options.namespace);
-        match Client::connect([address.as_str()]).await {
+        match Client::builder([address.as_str()]).tls(tls).token_file(&options.token_file).connect().await {
             Ok(client) => Ok(Self { client, until }),
             Err(source) => Err(Failure::Service { address, source }),
         }

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
 use kube::api::{Api, DeleteParams, PostParams, Preconditions};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -26,6 +26,7 @@ pub struct Kubernetes {
     until: Instant,
     clusters: Api<KvCluster>,
     pods: Api<Pod>,
+    config_maps: Api<ConfigMap>,
     claims: Api<PersistentVolumeClaim>,
 }
 
@@ -41,6 +42,7 @@ impl Kubernetes {
             until,
             clusters: Api::namespaced(client.clone(), &options.namespace),
             pods: Api::namespaced(client.clone(), &options.namespace),
+            config_maps: Api::namespaced(client.clone(), &options.namespace),
             claims: Api::namespaced(client, &options.namespace),
         })
     }
@@ -58,6 +60,14 @@ impl Kubernetes {
             if is_available(&cluster) { Ok(()) } else { Err(told(&cluster)) }
         })
         .await
+    }
+
+    /// Returns the certificate of the cluster's authority. If the pod mounted it, the kubelet could take a minute.
+    pub async fn authority(&self) -> Result<String, Failure> {
+        let name = format!("{}-authority", self.name);
+        let found =
+            self.config_maps.get(&name).await.map_err(refused("get the ConfigMap of the authority"))?;
+        Ok(found.data.and_then(|mut data| data.remove(certificates::files::AUTHORITIES)).unwrap_or_default())
     }
 
     /// Returns the status of the cluster, for messages.
@@ -213,6 +223,8 @@ mod tests {
             image_pull_secrets: vec!["registry".to_owned()],
             storage: "1Gi".to_owned(),
             storage_class: Some("fast".to_owned()),
+            token_file: "token".into(),
+            authority_file: "ca.crt".into(),
             timeout: Duration::ZERO,
         };
         let spec = cluster(&options).unwrap().spec;

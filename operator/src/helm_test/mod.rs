@@ -42,7 +42,7 @@ async fn use_cluster(
     kubernetes.create(options).await?;
     kubernetes.wait_until_available().await?;
     say(format_args!("the cluster is available after {} s", created.elapsed().as_secs()));
-    let keys = Keys::connect(options, until).await?;
+    let keys = Keys::connect(options, &kubernetes.authority().await?, until).await?;
     keys.write("before").await?;
     keys.read("before").await?;
     let lost = kubernetes.delete_pod().await?;

@@ -1,5 +1,6 @@
 //! Options of the test.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -25,6 +26,12 @@ pub struct HelmTestOptions {
     /// Storage class of the volumes. Default: the default class of the Kubernetes cluster.
     #[arg(long)]
     pub storage_class: Option<String>,
+    /// File with a token for the cluster, whose ServiceAccount may read and write the keys under `helm-test/`.
+    #[arg(long)]
+    pub token_file: PathBuf,
+    /// File into which the test writes the authority of the cluster.
+    #[arg(long)]
+    pub authority_file: PathBuf,
     /// Time after which the test fails, as in `90s` or `5m`.
     #[arg(long, default_value = "5m", value_parser = spelling::duration)]
     pub timeout: Duration,

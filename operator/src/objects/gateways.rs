@@ -22,6 +22,7 @@ use crate::workers::hash;
 
 /// The entry with the password of the superuser.
 pub const PASSWORD: &str = "password";
+const CONTAINER: &str = "kv-sql";
 const TLS_FOLDER: &str = "/etc/kv-sql/tls";
 const PASSWORD_FOLDER: &str = "/etc/kv-sql/admin";
 /// How long a gateway goes on accepting clients after it has left the Service, which not every machine knows at once.
@@ -95,6 +96,13 @@ pub fn deployment(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Deploym
     Deployment { metadata, spec: Some(spec), status: None }
 }
 
+/// Returns the image in the template of a Deployment.
+#[must_use]
+pub fn image(deployment: &Deployment) -> Option<&str> {
+    let containers = &deployment.spec.as_ref()?.template.spec.as_ref()?.containers;
+    containers.iter().find(|container| container.name == CONTAINER)?.image.as_deref()
+}
+
 fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSpec {
     let password = KeyToPath { key: PASSWORD.into(), path: PASSWORD.into(), mode: None };
     let volumes = vec![
@@ -108,8 +116,10 @@ fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSp
         label_selector: Some(labels::selector(pod_labels(cluster))),
         ..TopologySpreadConstraint::default()
     });
+    let mut all_labels = cluster.spec.pod_labels.clone();
+    all_labels.extend(pod_labels(cluster));
     PodTemplateSpec {
-        metadata: Some(ObjectMeta { labels: Some(pod_labels(cluster)), ..ObjectMeta::default() }),
+        metadata: Some(ObjectMeta { labels: Some(all_labels), ..ObjectMeta::default() }),
         spec: Some(PodSpec {
             containers: vec![container(cluster, sql, platform)],
             volumes: Some(volumes),
@@ -132,7 +142,7 @@ fn container(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Container {
         ..LifecycleHandler::default()
     };
     Container {
-        name: "kv-sql".into(),
+        name: CONTAINER.into(),
         image: Some(cluster.spec.image.clone()),
         image_pull_policy: cluster.spec.image_pull_policy.map(|policy| policy.name().into()),
         command: Some(vec!["kv-sql".into()]),
@@ -151,14 +161,13 @@ fn container(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Container {
 
 fn arguments(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Vec<String> {
     let any = platform.any_address();
-    let mut files = vec![("server-cert", files::SERVER_CERTIFICATE), ("server-key", files::SERVER_KEY)];
-    if cluster.uses_tls() {
-        files.extend([
-            ("tls-ca", files::AUTHORITIES),
-            ("tls-cert", files::CERTIFICATE),
-            ("tls-key", files::KEY),
-        ]);
-    }
+    let files = [
+        ("server-cert", files::SERVER_CERTIFICATE),
+        ("server-key", files::SERVER_KEY),
+        ("tls-ca", files::AUTHORITIES),
+        ("tls-cert", files::CERTIFICATE),
+        ("tls-key", files::KEY),
+    ];
     let fixed = [
         format!("--listen={any}:{SQL_PORT}"),
         format!("--http-listen={any}:{HTTP_PORT}"),

@@ -87,7 +87,8 @@ pub fn of_worker(cluster: &KvCluster) -> BTreeMap<String, String> {
     labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
-/// Returns the labels of the Secret with the authorities. Like a [claim](of_claim), it has no owner.
+/// Returns the labels of the Secrets with the authorities and with the SQL password. Like a [claim](of_claim), they
+/// have no owner.
 #[must_use]
 pub fn of_keyring(cluster: &KvCluster) -> BTreeMap<String, String> {
     let mut labels = of_cluster(cluster);

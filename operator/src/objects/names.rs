@@ -89,7 +89,13 @@ pub fn member_secret(cluster: &KvCluster, node: u64) -> String {
 /// Returns the name of the objects of the SQL gateways.
 #[must_use]
 pub fn gateways(cluster: &KvCluster) -> String {
-    format!("{}-sql", cluster.name_any())
+    gateways_of(&cluster.name_any())
+}
+
+/// Returns the same for the KvCluster with this name.
+#[must_use]
+pub fn gateways_of(cluster: &str) -> String {
+    format!("{cluster}-sql")
 }
 
 /// Returns the name of the Secret with their certificates.

@@ -20,7 +20,7 @@ use crate::security::Dialer;
 /// Queries every pod that has an address. Returns the nodes that did not answer in time.
 pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>, dialer: &Dialer) -> Vec<NodeId> {
     let silent = join_all(members.iter_mut().map(async |(node, sight)| {
-        let answer = status(*node, sight, dialer).await?.map_err(|error| error.to_string());
+        let answer = status(sight, dialer).await?.map_err(|error| error.to_string());
         match answer.and_then(|status| own(status, &names::peer_address(cluster, node.0))) {
             Ok(status) => {
                 sight.status = Some(status);
@@ -38,24 +38,24 @@ pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>, dia
 }
 
 /// Queries a node, and finds out whether TLS is the reason if it turns the operator away. `None` if it cannot be queried.
-async fn status(
-    node: NodeId,
-    sight: &mut Sight,
-    dialer: &Dialer,
-) -> Option<Result<NodeStatusResponse, AdminError>> {
+async fn status(sight: &mut Sight, dialer: &Dialer) -> Option<Result<NodeStatusResponse, AdminError>> {
     if dialer.is_locked_out() && sight.runs() {
         sight.refused_handshake = Some("the operator has no certificate".to_owned());
     }
     let began = Instant::now();
-    let mut answer = sight.node.clone()?.status().await;
+    let answer = sight.node.clone()?.status().await;
     // A node that is silent must not delay the pass any further.
-    if answer.is_ok() || began.elapsed() >= STATUS_PATIENCE || !sight.runs() {
+    if answer.is_ok() || began.elapsed() >= STATUS_PATIENCE {
         return Some(answer);
     }
-    if let Some(upgraded) = sight.pod.as_deref().and_then(pod_ip).and_then(|ip| dialer.upgraded(node, ip)) {
-        answer = sight.node.insert(upgraded).clone().status().await;
+    let plain = sight.pod.as_deref().and_then(pod_ip).and_then(|ip| dialer.plain(ip));
+    if let Some(plain) = plain
+        && let Ok(status) = plain.clone().status().await
+    {
+        sight.node = Some(plain);
+        return Some(Ok(status));
     }
-    if answer.is_err() {
+    if sight.runs() {
         sight.refused_handshake = sight.node.as_ref()?.refused_handshake().await;
     }
     Some(answer)

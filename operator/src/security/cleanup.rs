@@ -1,4 +1,5 @@
-//! Deletes the authority of a cluster that is gone. Kubernetes cannot, because the two are in different namespaces.
+//! Deletes the authority and the SQL password of a cluster that is gone. They have no owner, because they stay with its
+//! volumes.
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use kube::ResourceExt;
@@ -11,8 +12,8 @@ use crate::kubernetes::Kube;
 use crate::metrics::ClusterKey;
 use crate::objects::{labels, names};
 
-/// Deletes the authority once neither the KvCluster nor any of its volumes is left. A cluster that is adopted from retained
-/// volumes keeps the authority that its clients trust.
+/// Deletes both once neither the KvCluster nor any of its volumes is left. A cluster that is adopted from retained volumes
+/// keeps what its clients connect with.
 ///
 /// # Errors
 /// Fails if the lease is not held, or if the API server refuses or cannot be reached.
@@ -28,10 +29,14 @@ pub async fn run(kube: &Kube, cluster: &ClusterKey) -> Result<(), Error> {
     {
         return Ok(());
     }
-    let unchanged = Preconditions { uid: found.uid(), resource_version: found.resource_version() };
-    let secrets: Api<Secret> = Api::namespaced(kube.client(), kube.home());
-    kube.change("delete Secret", secrets.delete(&name, &DeleteParams::default().preconditions(unchanged)))
-        .await?;
-    tracing::info!(%cluster, "deleted the authority of a cluster that is gone");
+    let superuser = secret::read(kube, &cluster.namespace, &names::gateways_of(&cluster.name)).await?;
+    let superuser = superuser.filter(|found| found.labels().get(labels::CLUSTER_ID) == Some(id));
+    for secret in superuser.iter().chain([&found]) {
+        let unchanged = Preconditions { uid: secret.uid(), resource_version: secret.resource_version() };
+        let (name, parameters) = (secret.name_any(), DeleteParams::default().preconditions(unchanged));
+        let secrets: Api<Secret> = Api::namespaced(kube.client(), &secret.namespace().unwrap_or_default());
+        kube.change("delete Secret", secrets.delete(&name, &parameters)).await?;
+    }
+    tracing::info!(%cluster, "deleted the Secrets of a cluster that is gone");
     Ok(())
 }

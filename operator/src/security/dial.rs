@@ -63,17 +63,18 @@ impl Dialer {
         self.only_tls && self.credentials.is_none()
     }
 
-    /// Returns the node of a member in the pod with this IP address.
+    /// Returns the node of a member in the pod with this IP address. It is called with TLS if the operator has a
+    /// certificate.
     #[must_use]
     pub fn node(&self, node: NodeId, pod_ip: &str) -> Option<Node> {
-        if self.only_tls { self.with_tls(node, pod_ip) } else { Node::at(pod_ip, None) }
+        self.with_tls(node, pod_ip).or_else(|| self.plain(pod_ip))
     }
 
-    /// Returns the node to try if [`Dialer::node`] is turned away: the cluster may accept only TLS, and all records of that
-    /// may be lost. There is no such way from TLS to plain.
+    /// Returns the node to try if TLS fails, because an earlier version may have started it without certificates. `None`
+    /// in a new cluster, and once any member has used TLS.
     #[must_use]
-    pub fn upgraded(&self, node: NodeId, pod_ip: &str) -> Option<Node> {
-        if self.only_tls { None } else { self.with_tls(node, pod_ip) }
+    pub fn plain(&self, pod_ip: &str) -> Option<Node> {
+        if self.only_tls { None } else { Node::at(pod_ip, None) }
     }
 
     fn with_tls(&self, node: NodeId, pod_ip: &str) -> Option<Node> {

@@ -6,7 +6,7 @@ use certificates::Pair;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use planner::security::{
-    Access, Authority, Holder, Lifetimes, Loaded, MemberModes, Modes, Situation, Tls, Trust,
+    Access, Authority, Holder, Lifetimes, Loaded, MemberModes, Modes, Situation, Source, Tls, Trust,
 };
 use planner::{Fingerprint, NodeId};
 use proto::admin::v1 as pb;
@@ -29,6 +29,7 @@ pub(super) fn authorities(cluster: &KvCluster, keyring: &Keyring) -> Trust {
         now: Timestamp::now().as_second(),
         lifetimes: lifetimes(cluster),
         former: keyring.trusted.keys().filter(is_former).cloned().collect(),
+        source: Source::Operator,
         current,
         next,
         changed: keyring.changed,
@@ -138,6 +139,7 @@ pub(super) fn modes(policy: &pb::Policy) -> Modes {
 fn in_effect(status: Option<&pb::SecurityStatus>) -> MemberModes {
     status.map_or_else(MemberModes::default, |status| MemberModes {
         uses_tls: status.member_tls() != pb::MemberTls::Unused,
+        peers_closed: status.member_tls() == pb::MemberTls::Only,
         tls_required: status.tls_required,
         access_enforced: status.access_enforced,
     })

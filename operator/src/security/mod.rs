@@ -6,9 +6,10 @@
 //!   dial           how the operator connects to nodes
 //!   input          the input of the planner
 //!   rotation       replaces authorities, and publishes them for clients
+//!   supplied       reads and checks the Secrets that the spec names
 //!   files          the Secrets of members; custom adds the user's certificates, and client_authorities their overlap
 //!   administrator  an administrator's certificate on request; worker has those of the pods that run kvctl
-//!   gateways       the Secrets and the grant of the SQL gateways
+//!   gateways       the certificates and the grant of the SQL gateways; superuser has their password and URI
 //!   policy         the policy of the cluster, with grants and the token issuer
 //!   report         the status
 //! ```
@@ -29,6 +30,8 @@ mod report;
 mod rotation;
 mod secret;
 mod stored;
+mod superuser;
+mod supplied;
 pub mod worker;
 
 use planner::security::{Findings, Situation, Trouble};
@@ -75,6 +78,20 @@ impl Outcome {
         }
         result.ok()
     }
+
+    /// Reports that the cluster needs a person to correct something, and is not ready until then.
+    fn stall(&mut self, trouble: Trouble, why: String) {
+        self.findings.waiting.push(why.clone());
+        self.findings.trouble.push((trouble, why));
+    }
+
+    /// Reports a Secret of the user that cannot be used.
+    fn refuse(&mut self, name: &str, why: &str) {
+        let why = format!("Secret {name} is not used until it is corrected: {why}");
+        if !self.findings.waiting.contains(&why) {
+            self.stall(Trouble::InvalidSecret, why);
+        }
+    }
 }
 
 impl Security<'_> {
@@ -86,6 +103,7 @@ impl Security<'_> {
         }
         let policy = self.read_policy().await;
         let situation = input::situation(cluster, self.seen, policy.as_ref().ok());
+        outcome.findings.in_effect = situation.weakest();
         let is_kept = self.certify(&situation, &mut outcome).await;
         let mut waiting = match policy {
             Ok(policy) => self.keep_policy(policy, &situation, is_kept, issuer, &mut outcome).await,
@@ -94,8 +112,10 @@ impl Security<'_> {
         if waiting.is_empty() {
             waiting.extend(situation.pending());
         }
-        // A cluster that asks for nothing is ready without any of this.
-        if cluster.spec.tls.is_some() || cluster.spec.access.is_some() || cluster.spec.refines_access() {
+        // An open cluster that asks for nothing is ready without any of this.
+        let (spec, kept) = (&cluster.spec, situation.keep());
+        let asks = spec.tls.is_some() || spec.access.is_some() || spec.refines_access();
+        if asks || kept.tls_required || kept.access_enforced {
             outcome.findings.waiting.extend(waiting);
         }
         outcome
@@ -117,11 +137,16 @@ impl Security<'_> {
         };
         let rotated = self.rotate(stored, situation.keep(), outcome).await;
         let Some((keyring, trust)) = outcome.note(rotated) else { return false };
+        if trust.signer().is_none() {
+            return false;
+        }
         let custom = self.custom(stored, &trust, outcome).await;
         let is_kept = self.keep_files(stored, &keyring, &trust, &custom, outcome).await;
         outcome.note(self.keep_administrator(&keyring, &trust).await);
         outcome.note(self.keep_gateways(&keyring, &trust).await);
-        report::add(self.seen, &keyring, &trust, &custom, outcome);
+        let kept = self.keep_superuser(&keyring, outcome).await;
+        outcome.note(kept);
+        report::add(self, &keyring, &trust, &custom, outcome);
         is_kept
     }
 }

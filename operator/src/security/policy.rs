@@ -10,7 +10,7 @@ use proto::admin::v1 as pb;
 use super::grants::Grants;
 use super::{Issuer, Outcome, Security, gateways, input};
 use crate::admin::Node;
-use crate::api::KvCluster;
+use crate::api::{KvCluster, TOKEN_HOURS};
 use crate::error::Error;
 use crate::live::described;
 
@@ -51,11 +51,11 @@ impl Security<'_> {
             wanted.grants.retain(|grant| *grant != gateways::grant());
             wanted.grants.extend(spec.sql.as_ref().map(|_| gateways::grant()));
             let limit = spec.max_token_lifetime.map(|time| Duration::from(time).as_secs());
-            let limit = limit.map_or(0, |seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
-            if limit > 0 && !found.limits_tokens {
+            let limit = limit.map(|seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
+            if found.limits_tokens {
+                wanted.max_token_seconds = Some(limit.unwrap_or(TOKEN_HOURS * 3_600));
+            } else if limit.is_some() {
                 waiting.push("this version of kv-node cannot limit tokens: upgrade spec.image".to_owned());
-            } else if limit != stored.max_token_seconds() {
-                wanted.max_token_seconds = Some(limit);
             }
         }
         // Like certificates, keys are renewed even while the cluster is paused.

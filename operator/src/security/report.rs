@@ -2,15 +2,36 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use planner::security::{Rotation, Trouble, Trust, Validity};
 
-use super::Outcome;
 use super::custom::Custom;
 use super::keyring::Keyring;
+use super::{Outcome, Security};
 use crate::api::{FormerAuthority, SecurityStatus};
-use crate::observe::Seen;
+use crate::objects::{annotations, names};
 
-pub(super) fn add(seen: &Seen, keyring: &Keyring, trust: &Trust, custom: &Custom, outcome: &mut Outcome) {
+pub(super) fn add(
+    security: Security<'_>,
+    keyring: &Keyring,
+    trust: &Trust,
+    custom: &Custom,
+    outcome: &mut Outcome,
+) {
+    let Security { live, seen, .. } = security;
+    if trust.has_lost_key()
+        && let Some(lost) = trust.former.first()
+    {
+        let secret = names::keyring(&live.cluster.namespace().unwrap_or_default(), &live.cluster.name_any());
+        let why = format!(
+            "the key of the authority is lost, and applications may not trust its successor: restore the Secret {secret} in \
+             namespace {}, or give them the new ca.crt and set the annotation {}={}",
+            live.kube.home(),
+            annotations::RETIRE_AUTHORITY,
+            lost.0
+        );
+        outcome.stall(Trouble::AuthorityLost, why);
+    }
     let trouble = &mut outcome.findings.trouble;
     let reports = || seen.members.iter().filter_map(|(node, sight)| Some((node, sight.security()?)));
     for (node, report) in reports() {

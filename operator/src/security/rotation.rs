@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use certificates::{Authority, Pair, files};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Resource, ResourceExt};
-use planner::security::{Kept, Rotation, Trust};
+use planner::security::{Kept, Rotation, Source, Trust};
 
 use super::keyring::{self, Keyring};
-use super::{Outcome, Security, Stored, input, secret};
+use super::{Outcome, Security, Stored, input, secret, supplied};
 use crate::error::Error;
 use crate::live::described;
 use crate::objects::{labels, metadata, names};
@@ -24,13 +24,15 @@ impl Security<'_> {
         let cluster = self.live.cluster;
         let public = outcome.note(self.live.read::<ConfigMap>(&names::authority(cluster)).await);
         let published = public.as_ref().and_then(|found| bundle(found.as_ref()?)).unwrap_or_default();
+        let (source, supplied) = self.source(outcome).await;
         let trust = |keyring: &Keyring| Trust {
+            source: source.clone(),
             published: keyring::split(published).into_keys().collect(),
             holders: input::holders(self.seen, stored),
             ..input::authorities(cluster, keyring)
         };
         let mut keyring = Keyring { kept, ..stored.keyring.clone() };
-        let step = self.step(&trust(&keyring), &mut keyring)?;
+        let step = self.step(&trust(&keyring), supplied, &mut keyring)?;
 
         let name = names::keyring(&cluster.namespace().unwrap_or_default(), &cluster.name_any());
         // An owner has to be in the same namespace.
@@ -42,27 +44,40 @@ impl Security<'_> {
             tracing::info!(reason, "{note}");
             self.events.normal(&cluster.object_ref(&()), reason, note).await;
         }
-        if let Some(found) = &public {
+        if let Some(found) = public.as_ref().filter(|_| !keyring.trusted.is_empty()) {
             outcome.note(self.publish(found.as_ref(), &keyring).await);
         }
         let trust = trust(&keyring);
         Ok((keyring, trust))
     }
 
+    /// Returns where new authorities come from, and the user's authority if there is a valid one.
+    async fn source(self, outcome: &mut Outcome) -> (Source, Option<Pair>) {
+        let Some(name) = self.live.cluster.spec.tls_secrets().authority else {
+            return (Source::Operator, None);
+        };
+        let found =
+            supplied::authority(self.live, &name).await.map_err(|why| outcome.refuse(&name, &why)).ok();
+        let id = found.as_ref().and_then(|pair| Some(keyring::about(&pair.certificate)?.0));
+        (Source::User(id), found)
+    }
+
     /// Changes the keyring. Returns the event to publish.
     fn step(
         self,
         trust: &Trust,
+        supplied: Option<Pair>,
         keyring: &mut Keyring,
     ) -> Result<Option<(&'static str, &'static str)>, Error> {
+        let new = || supplied.map_or_else(|| self.authority(trust), Ok);
         let event = match trust.rotation() {
             Rotation::Rest | Rotation::Wait(_) => return Ok(None),
             Rotation::Create => {
-                keyring.current = Some(self.authority(trust)?);
-                ("CreateAuthority", "created the certificate authority of the cluster")
+                (keyring.current, keyring.next) = (Some(new()?), None);
+                ("CreateAuthority", "the cluster has its certificate authority")
             }
             Rotation::Introduce => {
-                keyring.next = Some(self.authority(trust)?);
+                keyring.next = Some(new()?);
                 (
                     "IntroduceAuthority",
                     "a new authority will replace the old one: update all copies of the ConfigMap",

@@ -12,6 +12,7 @@ use tls::PemIdentity;
 use crate::error::Error;
 use crate::kubernetes::Kube;
 use crate::live::{Live, MANAGER, described};
+use crate::objects::labels;
 
 /// The entries of a Secret.
 pub(super) type Entries = BTreeMap<&'static str, String>;
@@ -56,6 +57,10 @@ pub(super) async fn write(
         return Err(Error::NameTaken { what: described::<Secret>(&name) });
     }
     wanted.labels_mut().extend(metadata.labels.into_iter().flatten());
+    if metadata.owner_references.is_none() {
+        // Argo CD would delete it: see `labels::of_claim`.
+        wanted.labels_mut().remove(labels::INSTANCE);
+    }
     wanted.metadata.owner_references = metadata.owner_references;
     wanted.data =
         Some(entries.into_iter().map(|(entry, text)| (entry.into(), ByteString(text.into()))).collect());

@@ -118,7 +118,11 @@ impl Stored {
         let name = [certificates::member_name(node.0)];
         let has_signed =
             |authority: &str| secret::identity(&pair).check_server(Some(authority), &name).is_ok();
-        let (issuer, authority) = self.keyring.trusted.iter().find(|(_, authority)| has_signed(authority))?;
+        // A renewed authority of the user may have the key of its predecessor, and then both fit.
+        let current =
+            self.keyring.current.as_ref().map(|pair| keyring::split(&pair.certificate)).unwrap_or_default();
+        let (issuer, authority) =
+            current.iter().chain(&self.keyring.trusted).find(|(_, authority)| has_signed(authority))?;
         let (id, validity) = keyring::about(&pair.certificate)?;
         let has_names = secret::identity(&pair).check_server(Some(authority), hosts).is_ok();
         Some(Certificate { id, issuer: issuer.clone(), validity, has_names })

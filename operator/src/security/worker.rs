@@ -3,17 +3,20 @@
 use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
+use planner::Fingerprint;
 use planner::security::Trust;
 
 use super::keyring::{self, Keyring};
 use super::secret::{self, Entries, PAIR};
-use super::{input, stored};
+use super::{input, stored, supplied};
 use crate::error::Error;
 use crate::live::Live;
 use crate::objects::{labels, metadata, names};
 
 /// The entry with the fingerprint of the authority that has signed.
 const ISSUER: &str = "issuer";
+/// The entry with the authorities of the user's certificate for the client port.
+const SERVER_AUTHORITIES: &str = "server-ca.crt";
 /// The name in the certificate, which audit logs show.
 const NAME: &str = "kvcluster-worker";
 
@@ -38,7 +41,7 @@ pub async fn certify<K: Resource<DynamicType = ()>>(
     let found = live.read::<Secret>(name).await?;
     let signer = Signer { keyring: &keyring, trust: &trust, found: found.as_ref() };
     let mut entries = signer.entries(PAIR, NAME, &Purpose::Administrator)?;
-    entries.insert(files::AUTHORITIES, keyring.bundle() + &of_server(live).await?);
+    entries.extend(signer.authorities(live).await);
     let mut metadata = metadata::free(cluster, name.to_owned(), labels::of_cluster(cluster));
     metadata.owner_references = owner.owner_ref(&()).map(|owner| vec![owner]);
     secret::write(live, found.as_ref(), metadata, entries).await.map(drop)
@@ -53,31 +56,47 @@ pub(super) struct Signer<'a> {
 
 impl Signer<'_> {
     /// Returns the entries for a certificate. It stays until half of its life is over, or another authority signs. One
-    /// that is not valid yet was made while the clock was ahead, and is replaced too.
+    /// that is not valid yet was made while the clock was ahead, and is replaced too. While the key of the authority is
+    /// lost, it stays for as long as those of members do.
     pub fn entries(&self, pair: [&'static str; 2], name: &str, purpose: &Purpose) -> Result<Entries, Error> {
         let Self { keyring, trust, found } = self;
-        let issuer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
-        let signed = found.filter(|found| secret::text(found, ISSUER) == Some(&issuer));
-        let fresh = signed.and_then(|found| secret::pair(found, pair)).filter(|pair| {
-            keyring::about(&pair.certificate).is_some_and(|(_, life)| {
-                let begins = life.issued - certificates::EARLIER.whole_seconds();
-                (begins..life.issued.midpoint(life.expires)).contains(&trust.now)
-            })
+        let signer = trust.signer().map(|signer| signer.id.0.clone()).unwrap_or_default();
+        let kept = found.and_then(|found| {
+            let (issuer, held) = (secret::text(found, ISSUER)?.to_owned(), secret::pair(found, pair)?);
+            let (_, life) = keyring::about(&held.certificate)?;
+            let begins = life.issued - certificates::EARLIER.whole_seconds();
+            let is_fresh = issuer == signer && trust.now < life.issued.midpoint(life.expires);
+            let outlasts = trust.former.contains(&Fingerprint(issuer.clone())) && trust.outlasts_key(life);
+            (begins <= trust.now && (is_fresh || outlasts)).then_some((held, issuer))
         });
-        let renewed =
-            fresh.map_or_else(|| keyring.sign(trust, name, purpose, trust.lifetimes.certificate), Ok)?;
-        Ok(secret::entries(pair, &renewed).into_iter().chain([(ISSUER, issuer)]).collect())
+        let (held, issuer) = match kept {
+            Some(kept) => kept,
+            None => (keyring.sign(trust, name, purpose, trust.lifetimes.certificate)?, signer),
+        };
+        Ok(secret::entries(pair, &held).into_iter().chain([(ISSUER, issuer)]).collect())
     }
-}
 
-/// Returns the authorities of the user's certificate for the client port, or else its chain.
-pub(super) async fn of_server(live: Live<'_>) -> Result<String, Error> {
-    let named = live.cluster.spec.tls.as_ref().and_then(|tls| tls.secrets.as_ref()?.server.as_ref());
-    let Some(name) = named else { return Ok(String::new()) };
-    let Some(server) = live.read::<Secret>(name).await? else { return Ok(String::new()) };
-    let text =
-        secret::text(&server, files::AUTHORITIES).or_else(|| secret::text(&server, files::CERTIFICATE));
-    Ok(keyring::split(text.unwrap_or_default()).into_values().collect())
+    /// Returns the entries with all authorities that vouch for members. Like the members, the pods keep the last valid
+    /// version of the user's Secret.
+    pub async fn authorities(&self, live: Live<'_>) -> Entries {
+        let Some(name) = live.cluster.spec.tls_secrets().server else {
+            return Entries::from([(files::AUTHORITIES, self.keyring.bundle())]);
+        };
+        let of_server: String = match supplied::server(live, &name).await {
+            Ok(server) => {
+                keyring::split(&server.authorities.unwrap_or(server.pair.certificate)).into_values().collect()
+            }
+            Err(_) => self
+                .found
+                .and_then(|found| secret::text(found, SERVER_AUTHORITIES))
+                .unwrap_or_default()
+                .into(),
+        };
+        Entries::from([
+            (files::AUTHORITIES, self.keyring.bundle() + &of_server),
+            (SERVER_AUTHORITIES, of_server),
+        ])
+    }
 }
 
 /// Deletes a Secret that [`certify`] has written.

@@ -7,6 +7,7 @@ mod node;
 mod ranges;
 mod regions;
 mod security;
+mod sql;
 mod world;
 
 use std::sync::Arc;

@@ -1,25 +1,34 @@
 //! A fake node that reports whatever status a test sets.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use certificates::files;
+use k8s_openapi::api::core::v1::Secret;
 use operator::admin::PORT;
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::{Admin, AdminServer};
 use proto::admin::v1::ranges_server::{Ranges, RangesServer};
 use proto::admin::v1::security_server::{Security, SecurityServer};
-use tokio::net::TcpListener;
+use tokio::io::DuplexStream;
+use tokio::net::{TcpListener, TcpStream};
 use tonic::transport::Server;
-use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
+use crate::pass::api::FakeApi;
 use crate::pass::world::ID;
 
 #[derive(Clone)]
 pub struct FakeNode {
     pub ip: IpAddr,
     status: Arc<Mutex<pb::NodeStatusResponse>>,
+    /// The API server with its Secret, and the path of that.
+    secret: Arc<Mutex<Option<(FakeApi, String)>>>,
+    /// Whether it ignores its Secret, like the first release.
+    pub lacks_tls: Arc<AtomicBool>,
+    /// The number of connections without TLS so far.
+    pub plain_connections: Arc<AtomicUsize>,
     pub policy: Arc<Mutex<pb::Policy>>,
     /// The last request to change the layout.
     pub layout: Arc<Mutex<Option<pb::SetLayoutRequest>>>,
@@ -41,6 +50,9 @@ impl FakeNode {
         let node = Self {
             ip,
             status: Arc::new(Mutex::new(status)),
+            secret: Arc::default(),
+            lacks_tls: Arc::default(),
+            plain_connections: Arc::default(),
             policy: Arc::default(),
             layout: Arc::default(),
             regions: Arc::default(),
@@ -51,8 +63,50 @@ impl FakeNode {
             .add_service(AdminServer::new(node.clone()))
             .add_service(RangesServer::new(node.clone()))
             .add_service(SecurityServer::new(node.clone()));
-        tokio::spawn(served.serve_with_incoming(TcpIncoming::from(listener)));
+        let incoming = futures_util::stream::unfold((listener, node.clone()), async |(listener, node)| {
+            let accepted = listener.accept().await.map(|(socket, _)| node.accept(socket));
+            Some((accepted, (listener, node)))
+        });
+        tokio::spawn(served.serve_with_incoming(incoming));
         node
+    }
+
+    /// Makes it offer TLS whenever the Secret at this path has valid files.
+    pub fn mount(&self, api: &FakeApi, path: String) {
+        *self.secret.lock().unwrap() = Some((api.clone(), path));
+    }
+
+    fn certificates(&self) -> Option<Arc<tls::Loaded>> {
+        let (api, path) =
+            self.secret.lock().unwrap().clone().filter(|_| !self.lacks_tls.load(Ordering::Relaxed))?;
+        let (secret, folder) =
+            (serde_json::from_value::<Secret>(api.get(&path)?).ok()?, tempfile::tempdir().unwrap());
+        for (name, bytes) in secret.data? {
+            std::fs::write(folder.path().join(name), bytes.0).unwrap();
+        }
+        let [certificate, key, authorities] =
+            [files::CERTIFICATE, files::KEY, files::AUTHORITIES].map(|name| folder.path().join(name));
+        let member =
+            Some(tls::MemberFiles { certificate: certificate.clone(), key: key.clone(), authorities });
+        let files = tls::ServerFiles { certificate, key, client_authorities: None, member };
+        Some(tls::Server::new(files, Arc::new(tls::DefaultTimeProvider)).ok()?.current())
+    }
+
+    /// Returns what is said on a connection, with or without TLS.
+    fn accept(&self, socket: TcpStream) -> DuplexStream {
+        let ((served, mut relayed), node) = (tokio::io::duplex(64 << 10), self.clone());
+        socket.set_nodelay(true).unwrap();
+        tokio::spawn(async move {
+            let mut stream = match node.certificates() {
+                Some(loaded) => loaded.member.as_ref().unwrap().acceptor.accept(socket).await?,
+                None => tls::Stream::Plain(socket),
+            };
+            if matches!(stream, tls::Stream::Plain(_)) {
+                node.plain_connections.fetch_add(1, Ordering::Relaxed);
+            }
+            tokio::io::copy_bidirectional(&mut stream, &mut relayed).await
+        });
+        served
     }
 
     pub fn status(&self) -> pb::NodeStatusResponse {

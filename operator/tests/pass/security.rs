@@ -1,6 +1,8 @@
-//! Certificates and the policy. The fake nodes have no TLS; the tests on Kubernetes use real ones.
+//! Certificates and the policy.
 
-use certificates::{About, Authority, Purpose};
+use std::sync::atomic::Ordering;
+
+use certificates::{About, Authority, Pair, Purpose};
 use k8s_openapi::ByteString;
 use kube::core::DeserializeGuard;
 use operator::memory::Memory;
@@ -17,9 +19,9 @@ use crate::pass::condition;
 use crate::pass::node::{FakeNode, leader};
 use crate::pass::world::{CLAIMS, CLUSTER, PODS, SETS, World, cluster, member};
 
-const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
+pub const KEYRING: &str = "/api/v1/namespaces/operator/secrets/kv.shop.authority";
 const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-m1-tls";
-const USERS: &str = "/api/v1/namespaces/shop/secrets/mine";
+pub const USERS: &str = "/api/v1/namespaces/shop/secrets/mine";
 pub const GRANTS: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvaccesses";
 
 pub async fn one_member(mut spec: Value) -> (World, FakeNode) {
@@ -44,13 +46,28 @@ pub fn edit(world: &World, path: &str, change: impl FnOnce(&mut Value)) {
     world.api.put(path, &object);
 }
 
-fn file(world: &World, name: &str) -> String {
+pub fn entry(world: &World, secret: &str, name: &str) -> String {
     let bytes: ByteString =
-        serde_json::from_value(world.api.get(FILES).unwrap()["data"][name].take()).unwrap();
+        serde_json::from_value(world.api.get(secret).unwrap()["data"][name].take()).unwrap();
     String::from_utf8(bytes.0).unwrap()
 }
 
-fn trouble(world: &World) -> Value {
+fn file(world: &World, name: &str) -> String {
+    entry(world, FILES, name)
+}
+
+/// Returns a text as PowerShell saves it.
+pub fn as_on_windows(text: &str) -> ByteString {
+    let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    ByteString(text.encode_utf16().flat_map(u16::to_le_bytes).collect())
+}
+
+fn supply(world: &World, pair: &Pair) {
+    let data = json!({ "tls.crt": as_on_windows(&pair.certificate), "tls.key": as_on_windows(&pair.key) });
+    world.api.put(USERS, &json!({ "data": data }));
+}
+
+pub fn trouble(world: &World) -> Value {
     condition(&world.api, "CertificateTrouble").unwrap()["reason"].take()
 }
 
@@ -129,6 +146,7 @@ async fn a_paused_cluster_gets_certificates_but_no_other_modes() {
 async fn the_operator_never_falls_back_to_plain_whichever_record_is_lost() {
     for lost in [KEYRING, CLUSTER] {
         let (world, node) = one_member(json!({})).await;
+        node.lacks_tls.store(true, Ordering::Relaxed);
         node.change(|status| status.security.as_mut().unwrap().set_member_tls(pb::MemberTls::Used));
         pass(&world).await;
         match lost {
@@ -158,6 +176,8 @@ async fn members_keep_the_last_valid_certificate_of_the_user() {
     let valid = offer("*");
     pass(&world).await;
     assert_eq!(trouble(&world), "None");
+    assert_eq!(file(&world, "client-ca.crt"), file(&world, "ca.crt"), "its issuer vouches for clients");
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"]["clientAuthority"] = json!("mine"));
     offer("kv-m1-0");
     pass(&world).await;
     assert_eq!((trouble(&world), file(&world, "server.crt")), (json!("InvalidSecret"), valid));
@@ -168,7 +188,7 @@ async fn members_keep_the_last_valid_certificate_of_the_user() {
     world.api.remove(USERS);
     pass(&world).await;
     assert_eq!(file(&world, "client-ca.crt"), company.pair().certificate);
-    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"]["server"] = json!("missing"));
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"]["clientAuthority"] = json!("missing"));
     pass(&world).await;
     assert_eq!(file(&world, "client-ca.crt"), file(&world, "ca.crt"));
 }
@@ -300,10 +320,7 @@ async fn a_replaced_authority_of_clients_stays_until_it_is_retired() {
     };
     let both = [new, old].concat();
     assert_eq!(trusted_after(old.as_bytes()).await, ids(old));
-    // As PowerShell saves it.
-    let windows = format!("\u{feff}{}", new.trim_end().replace('\n', "\r\n"));
-    let windows: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(trusted_after(&windows).await, ids(&both));
+    assert_eq!(trusted_after(&as_on_windows(new.trim_end()).0).await, ids(&both));
     assert!(!file(&world, "client-ca.crt").contains('\r'), "members get tidy files");
     let status = world.api.get(CLUSTER).unwrap()["status"]["security"].take();
     assert_eq!(status["formerClientAuthorities"][0]["fingerprint"], ids(old)[0]);
@@ -341,5 +358,100 @@ async fn the_limit_on_tokens_follows_the_spec() {
     assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(7_200));
     edit(&world, CLUSTER, |cluster| cluster["spec"]["maxTokenLifetime"] = Value::Null);
     pass(&world).await;
-    assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(0));
+    assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(86_400));
+}
+
+#[tokio::test]
+async fn a_new_cluster_starts_closed_unless_its_spec_says_otherwise() {
+    for (spec, closed) in [
+        (json!({}), [true, true]),
+        (json!({ "tls": { "mode": "Permissive" } }), [false, true]),
+        (json!({ "access": "Open" }), [true, false]),
+        (json!({ "tls": { "mode": "Off" }, "access": "Report" }), [false, false]),
+    ] {
+        let (world, _node) = one_member(spec.clone()).await;
+        edit(&world, CLUSTER, |cluster| {
+            cluster["status"] = json!({ "clusterId": cluster["status"]["clusterId"] })
+        });
+        pass(&world).await;
+        let files = world.api.get(FILES).unwrap();
+        assert_eq!(
+            ["tls-required", "access-enforced"].map(|name| files["data"][name].is_string()),
+            closed,
+            "{spec}"
+        );
+        assert_eq!(world.api.get(CLUSTER).unwrap()["status"]["security"]["membersUseTls"], true, "{spec}");
+    }
+}
+
+#[tokio::test]
+async fn a_running_cluster_keeps_the_modes_of_its_clients_and_says_that_it_is_open() {
+    let (world, node) = one_member(json!({})).await;
+    node.policy.lock().unwrap().set_tls(pb::TlsMode::Off);
+    let open = async |change: fn(&mut pb::SecurityStatus)| {
+        node.change(|status| change(status.security.as_mut().unwrap()));
+        pass(&world).await;
+        let open = condition(&world.api, "Open").unwrap();
+        format!("{} {}", open["status"].as_str().unwrap(), open["reason"].as_str().unwrap())
+    };
+    assert_eq!(open(|_| ()).await, "True AdministrationOpen");
+    let policy = node.policy.lock().unwrap().clone();
+    assert_eq!((policy.tls(), policy.access()), (pb::TlsMode::Permissive, pb::AccessMode::Unspecified));
+    assert_eq!(open(|status| status.set_member_tls(pb::MemberTls::Only)).await, "True AccessNotEnforced");
+    assert_eq!(condition(&world.api, "Ready").unwrap()["status"], "True");
+    assert_eq!(open(|status| status.access_enforced = true).await, "True TlsNotRequired");
+    assert_eq!(open(|status| status.tls_required = true).await, "False Closed");
+}
+
+#[tokio::test]
+async fn the_operator_uses_tls_before_the_members_do() {
+    let (world, node) = one_member(json!({ "tls": { "mode": "Off" } })).await;
+    pass(&world).await;
+    node.plain_connections.store(0, Ordering::Relaxed);
+    pass(&world).await;
+    assert_eq!(condition(&world.api, "Available").unwrap()["status"], "True");
+    assert_eq!(node.plain_connections.load(Ordering::Relaxed), 0);
+    assert_eq!(node.policy.lock().unwrap().tls(), pb::TlsMode::Permissive);
+}
+
+#[tokio::test]
+async fn the_authority_of_the_user_is_awaited_and_survives_the_loss_of_the_operator() {
+    let (world, _node) = one_member(json!({ "tls": { "secrets": { "authority": "mine" } } })).await;
+    let mine = Authority::new("mine", Duration::days(999)).unwrap();
+    pass(&world).await;
+    assert_eq!((trouble(&world), world.api.get(FILES)), (json!("InvalidSecret"), None));
+    supply(&world, &mine.sign("no authority", &Purpose::Client, Duration::DAY).unwrap());
+    pass(&world).await;
+    assert_eq!((trouble(&world), world.api.get(FILES)), (json!("InvalidSecret"), None));
+    supply(&world, mine.pair());
+    pass(&world).await;
+    assert_eq!((trouble(&world), file(&world, "ca.crt")), (json!("None"), mine.pair().certificate.clone()));
+    let files = world.api.get(FILES);
+    world.api.remove(KEYRING);
+    pass(&world).await;
+    assert_eq!((trouble(&world), world.api.get(FILES)), (json!("None"), files));
+}
+
+#[tokio::test]
+async fn a_renewed_authority_of_the_user_replaces_its_predecessor() {
+    let (world, _node) = one_member(json!({ "tls": { "secrets": { "authority": "mine" } } })).await;
+    let mut old = Authority::new("mine", Duration::days(999)).unwrap();
+    supply(&world, old.pair());
+    pass(&world).await;
+    // Both have the same key, and either may have the lower fingerprint.
+    for days in 1_000..1_004 {
+        let new = Authority::again("mine", Duration::days(days), &old.pair().key).unwrap();
+        supply(&world, new.pair());
+        pass(&world).await;
+        assert_eq!(About::of_pem(&file(&world, "ca.crt")).len(), 2);
+        let id = json!(About::of_pem(&old.pair().certificate)[0].fingerprint);
+        edit(&world, CLUSTER, |cluster| {
+            cluster["metadata"]["annotations"][annotations::RETIRE_AUTHORITY] = id
+        });
+        for _ in 0..3 {
+            pass(&world).await;
+        }
+        assert_eq!(file(&world, "ca.crt"), new.pair().certificate);
+        old = new;
+    }
 }

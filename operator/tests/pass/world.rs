@@ -67,6 +67,7 @@ pub fn member(api: &FakeApi, cluster: &KvCluster, number: u64, node: &FakeNode) 
     if api.get(&path).is_none() {
         api.put(&path, &claim(cluster, number));
     }
+    node.mount(api, format!("/api/v1/namespaces/shop/secrets/kv-m{number}-tls"));
     let mut set = objects::set(cluster, number, 1, Platform::default());
     set.metadata.uid = Some(format!("set-{number}"));
     let mut metadata = serde_json::to_value(&set.spec.as_ref().unwrap().template.metadata).unwrap();

@@ -41,6 +41,25 @@ rules:
     resources: [persistentvolumeclaims]
     resourceNames: [{{ $cluster }}-m1, {{ $cluster }}-m2, {{ $cluster }}-m3]
     verbs: [delete]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $cluster }}-authority]
+    verbs: [get]
+---
+apiVersion: kvcluster.dev/v1alpha1
+kind: KvAccess
+metadata:
+  name: {{ $name }}
+  namespace: {{ $namespace }}
+  labels:
+    {{- toYaml $labels | nindent 4 }}
+  annotations:
+    {{- toYaml $hooks | nindent 4 }}
+spec:
+  cluster: {{ $cluster }}
+  subjects: ["serviceaccount:{{ $namespace }}/{{ $name }}"]
+  prefixes: [helm-test/]
+  verbs: [read, write]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -81,6 +100,15 @@ spec:
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+  volumes:
+    - name: token
+      projected:
+        sources:
+          - serviceAccountToken:
+              audience: {{ $cluster }}.{{ $namespace }}.svc
+              path: token
+    - name: authority
+      emptyDir: {}
   containers:
     - name: test
       image: {{ include "kvcluster.image" . }}
@@ -97,7 +125,15 @@ spec:
         {{- range .Values.imagePullSecrets }}
         - --image-pull-secret={{ .name }}
         {{- end }}
+        - --token-file=/kv/token/token
+        - --authority-file=/kv/authority/ca.crt
         - --timeout={{ .Values.test.timeout }}
+      volumeMounts:
+        - name: token
+          mountPath: /kv/token
+          readOnly: true
+        - name: authority
+          mountPath: /kv/authority
       resources:
         requests:
           cpu: 20m

@@ -7,5 +7,5 @@ mod trust;
 
 pub use modes::{Access, Kept, MemberModes, Modes, Request, Situation, Tls};
 pub use trouble::{Findings, Trouble};
-pub(crate) use trouble::{HANDSHAKE_REFUSED, condition};
-pub use trust::{Authority, Certificate, Holder, Lifetimes, Loaded, Rotation, Trust, Validity};
+pub(crate) use trouble::{HANDSHAKE_REFUSED, condition, open};
+pub use trust::{Authority, Certificate, Holder, Lifetimes, Loaded, Rotation, Source, Trust, Validity};

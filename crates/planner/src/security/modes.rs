@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 /// Which connections are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tls {
-    /// Not those of members and the operator.
+    /// Not those of members. The operator never leaves a policy in this mode, because anybody could pose as a member.
     Off,
     /// Those of members and the operator.
     Permissive,
@@ -69,6 +69,8 @@ pub struct Kept {
 pub struct MemberModes {
     /// It connects to other members with TLS.
     pub uses_tls: bool,
+    /// It accepts only TLS from members and administrators, and only administrators with the right.
+    pub peers_closed: bool,
     /// It requires TLS of clients.
     pub tls_required: bool,
     /// It refuses calls that are not granted.
@@ -102,17 +104,19 @@ pub struct Situation {
 }
 
 impl Situation {
-    /// Returns what to keep from now on.
+    /// Returns what to keep from now on. A mode that the spec does not set is closed in a new cluster, which includes
+    /// one that is being restored, and stays as it is in any other.
     #[must_use]
     pub fn keep(&self) -> Kept {
         let Self { wanted, kept, .. } = *self;
         let (stored, effect) = self.leader.unwrap_or_default();
         // A node that starts closed cannot talk to members that do not use TLS yet.
         let closed = |is_set: bool, is_wanted: bool, is_in_effect: bool| {
-            if !self.bootstrapped || planted(Canary::MarkedEarly) && is_wanted {
-                return is_wanted;
+            if !self.bootstrapped {
+                return is_wanted || !is_set && !planted(Canary::NewClusterOpen);
             }
-            is_in_effect && (is_wanted || !is_set)
+            let is_early = planted(Canary::MarkedEarly) && is_wanted;
+            is_early || is_in_effect && (is_wanted || !is_set)
         };
         let required = kept.tls_required || (stored.requires() && effect.tls_required);
         let enforced = kept.access_enforced || (stored.enforces() && effect.access_enforced);
@@ -120,8 +124,7 @@ impl Situation {
         let access_enforced = closed(wanted.access.is_some(), wanted.enforces(), enforced);
 
         // Silence proves nothing, or whoever can drop packets could make the operator connect without TLS.
-        let is_off = stored.tls == Some(Tls::Off) && self.members.values().all(Option::is_some);
-        let stays = kept.uses_tls && self.bootstrapped && !is_off && !planted(Canary::SilenceEndsTls);
+        let stays = !self.bootstrapped || kept.uses_tls && !planted(Canary::SilenceEndsTls);
         let is_used = self.members.values().flatten().any(|member| member.uses_tls);
         Kept { uses_tls: tls_required || access_enforced || is_used || stays, tls_required, access_enforced }
     }
@@ -140,7 +143,7 @@ impl Situation {
         } else if modes.requires() && !stored.requires() && !uses_tls {
             (modes.tls, held) = (Some(Tls::Permissive), Some(first_tls));
         }
-        if modes.enforces() && modes.over(stored).tls == Some(Tls::Off) {
+        if modes.over(stored).tls == Some(Tls::Off) && !planted(Canary::MembersStayPlain) {
             modes.tls = Some(Tls::Permissive);
         }
         if keep.access_enforced && !planted(Canary::FirstPolicyOpens) {
@@ -152,20 +155,26 @@ impl Situation {
                 (modes.access, held) = (None, Some("access is enforced once all grants can be applied"));
             }
         }
-        if modes.tls == Some(Tls::Off) && modes.over(stored).enforces() {
-            modes.tls = Some(Tls::Permissive);
-            held = Some("TLS cannot be turned off while access is enforced: set spec.access to Open");
-        }
         Request { modes: if self.paused { stored.over(modes) } else { modes }, held }
+    }
+
+    /// Returns what is in effect on all members that answer. `None` if none does.
+    #[must_use]
+    pub fn weakest(&self) -> Option<MemberModes> {
+        self.members.values().flatten().copied().reduce(|one, other| MemberModes {
+            uses_tls: one.uses_tls && other.uses_tls,
+            peers_closed: one.peers_closed && other.peers_closed,
+            tls_required: one.tls_required && other.tls_required,
+            access_enforced: one.access_enforced && other.access_enforced,
+        })
     }
 
     /// Returns why the modes of the spec are not in effect everywhere yet. Silent members are reported elsewhere.
     #[must_use]
     pub fn pending(&self) -> Option<String> {
         let wanted = self.wanted;
-        let uses_tls = wanted.tls.map(|tls| tls != Tls::Off);
         let differs = |member: MemberModes| {
-            uses_tls.is_some_and(|uses| uses != member.uses_tls || wanted.requires() != member.tls_required)
+            (wanted.tls.is_some() && (!member.uses_tls || wanted.requires() != member.tls_required))
                 || (wanted.access.is_some() && wanted.enforces() != member.access_enforced)
         };
         let behind = self.members.iter().filter(|(_, member)| member.is_some_and(differs));

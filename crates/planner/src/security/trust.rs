@@ -14,6 +14,8 @@ use crate::ids::{Fingerprint, NodeId};
 
 /// The longest lifetime of an administrator's certificate.
 const ADMINISTRATOR_SECONDS: i64 = 8 * 3_600;
+/// What a replacement waits for if only the user can begin it.
+const NO_SUCCESSOR: &str = "waiting for a new authority in the Secret of spec.tls.secrets.authority";
 
 /// How long new certificates are valid, in seconds.
 #[derive(Clone, Copy, Debug)]
@@ -72,6 +74,15 @@ pub struct Authority {
     pub id: Fingerprint,
     /// Its life.
     pub validity: Validity,
+}
+
+/// Where new authorities come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The operator makes them.
+    Operator,
+    /// The user supplies this one. `None` while it is missing or invalid.
+    User(Option<Fingerprint>),
 }
 
 /// The certificate of a member.
@@ -141,9 +152,9 @@ impl Holder {
 pub enum Rotation {
     /// Nothing.
     Rest,
-    /// Make the first authority. It signs at once.
+    /// An authority from the [`Source`] signs at once, and there is no next one.
     Create,
-    /// Make the next authority.
+    /// An authority from the [`Source`] becomes the next one.
     Introduce,
     /// The next authority becomes the one that signs. The key of the old one is erased.
     Promote,
@@ -160,6 +171,8 @@ pub struct Trust {
     pub now: i64,
     /// The lifetimes in the spec.
     pub lifetimes: Lifetimes,
+    /// Where new authorities come from.
+    pub source: Source,
     /// The authority that signs. `None` if there was none yet, or if its key is lost.
     pub current: Option<Authority>,
     /// The authority that will replace it.
@@ -182,6 +195,40 @@ impl Trust {
     /// Returns what happens next to the authorities.
     #[must_use]
     pub fn rotation(&self) -> Rotation {
+        match &self.source {
+            Source::User(Some(supplied)) => self.towards(supplied),
+            // Applications trust only the user's authority, so none is made in its place.
+            Source::User(None) if !planted(Canary::SuppliedAuthorityBypassed) => match self.by_operator() {
+                Rotation::Create | Rotation::Introduce => Rotation::Wait(NO_SUCCESSOR.to_owned()),
+                step => step,
+            },
+            _ => self.by_operator(),
+        }
+    }
+
+    /// Returns the next step towards the authority that the user supplies.
+    fn towards(&self, supplied: &Fingerprint) -> Rotation {
+        let is_supplied = |authority: &&Authority| authority.id == *supplied;
+        if let Some(next) = self.next.as_ref().filter(is_supplied) {
+            return self.promotion(next);
+        }
+        let has_signed =
+            |holder: &Holder| holder.certificate.as_ref().is_some_and(|own| own.issuer == *supplied);
+        match self.current.as_ref().filter(is_supplied) {
+            // The user has taken a successor back.
+            Some(_) if self.next.is_some() => Rotation::Create,
+            Some(current) if !self.former.is_empty() => self.retirement(current),
+            Some(current) if self.is_to_be_replaced(current) => Rotation::Wait(NO_SUCCESSOR.to_owned()),
+            Some(_) => Rotation::Rest,
+            // The key is back after it was lost.
+            None if self.current.is_none() && self.holders.values().any(has_signed) => Rotation::Create,
+            None if self.signer().is_none() && self.former.is_empty() => Rotation::Create,
+            None if planted(Canary::SuppliedAuthoritySignsAtOnce) => Rotation::Create,
+            None => Rotation::Introduce,
+        }
+    }
+
+    fn by_operator(&self) -> Rotation {
         if let Some(next) = self.valid(&self.next) {
             return self.promotion(next);
         }
@@ -212,9 +259,22 @@ impl Trust {
                 let is_due = validity.is_due(self.now, self.lifetimes.certificate);
                 *issuer != current.id || !has_names || (is_due && !planted(Canary::NeverRenewed))
             }
-            // Not everybody may trust the next authority yet, but nobody accepts an expired certificate.
-            None => validity.is_urgent(self.now) && !planted(Canary::ExpiresWithoutKey),
+            None => !self.outlasts_key(*validity),
         }
+    }
+
+    /// Whether a certificate stays because the key of the authority is lost. Not everybody may trust the next authority
+    /// yet, but nobody accepts an expired certificate.
+    #[must_use]
+    pub fn outlasts_key(&self, certificate: Validity) -> bool {
+        self.valid(&self.current).is_none()
+            && (!certificate.is_urgent(self.now) || planted(Canary::ExpiresWithoutKey))
+    }
+
+    /// Whether the key of the authority is lost, and no other has taken its place yet.
+    #[must_use]
+    pub fn has_lost_key(&self) -> bool {
+        self.current.is_none() && !self.former.is_empty()
     }
 
     fn valid<'a>(&self, authority: &'a Option<Authority>) -> Option<&'a Authority> {

@@ -24,6 +24,8 @@ struct World {
     policy: Option<Modes>,
     stage: Stage,
     bootstrapped: bool,
+    /// Whether the nodes are of version 0.2.0, which accept plain members unless the cluster is closed.
+    is_earlier: bool,
 }
 
 fn is_closed(modes: Modes) -> bool {
@@ -35,12 +37,7 @@ fn any_modes(random: &mut TestRng) -> Modes {
         [None, Some(Tls::Off), Some(Tls::Permissive), Some(Tls::Required)][random.next_u32() as usize % 4];
     let access = [None, Some(Access::Open), Some(Access::Report), Some(Access::Enforced)]
         [random.next_u32() as usize % 4];
-    // The API server refuses this combination.
-    if tls == Some(Tls::Off) && access == Some(Access::Enforced) {
-        any_modes(random)
-    } else {
-        Modes { tls, access }
-    }
+    Modes { tls, access }
 }
 
 impl World {
@@ -48,6 +45,7 @@ impl World {
         let is_only = self.stage == Stage::Only;
         MemberModes {
             uses_tls: self.stage != Stage::Unused,
+            peers_closed: is_only,
             tls_required: is_only
                 && self.policy.map_or(self.kept.tls_required, |modes| modes.tls == Some(Tls::Required)),
             access_enforced: is_only
@@ -63,6 +61,7 @@ impl World {
         self.stage = match self.stage {
             Stage::Only if self.policy.is_none() => Stage::Only,
             Stage::Used | Stage::Only if is_closed(policy) => Stage::Only,
+            Stage::Used | Stage::Only if !self.is_earlier && policy.tls != Some(Tls::Off) => Stage::Only,
             Stage::Unused | Stage::Used if policy.tls == Some(Tls::Off) => Stage::Unused,
             _ => Stage::Used,
         };
@@ -83,18 +82,23 @@ impl World {
     fn pass(&mut self, answers: bool, has_grants: bool) {
         let (situation, before) = (self.situation(answers), self.in_effect());
         self.kept = situation.keep();
-        assert!(
-            self.kept.uses_tls || !situation.kept.uses_tls || !before.uses_tls,
-            "the operator fell back: {self:?}"
-        );
+        assert!(self.kept.uses_tls || !situation.kept.uses_tls, "the operator fell back: {self:?}");
         if !answers {
             return;
         }
         let stored = self.policy.unwrap_or_default();
         let modes = situation.request(has_grants).modes.over(stored);
         self.policy = Some(modes);
+        assert_ne!(modes.tls, Some(Tls::Off), "anybody can pose as a member: {self:?}");
+        assert!(self.kept.uses_tls || !is_closed(modes), "the operator's pods are locked out: {self:?}");
+        if self.wanted.tls.is_none() {
+            assert_eq!(
+                modes.tls == Some(Tls::Required),
+                before.tls_required || stored.tls == Some(Tls::Required)
+            );
+        }
         if modes.access == Some(Access::Enforced) {
-            assert_ne!(modes.tls, Some(Tls::Off), "the leader refuses this: {self:?}");
+            assert!(self.wanted.access.is_some() || before.access_enforced || stored.access == modes.access);
             assert!(
                 has_grants || before.access_enforced || stored.access == modes.access,
                 "clients are locked out: {self:?}"
@@ -115,8 +119,16 @@ pub fn nobody_is_locked_out_or_let_in_while_modes_change() {
     for seed in 0..2_000 {
         let mut random = seeded(seed);
         let mut world = World { wanted: any_modes(&mut random), ..World::default() };
-        world.pass(false, true);
-        assert_eq!(world.starts_closed(), is_closed(world.wanted), "seed {seed}");
+        world.is_earlier = seed % 2 == 0;
+        if seed % 3 == 0 {
+            // An earlier operator has left it open.
+            world.policy = Some(Modes { tls: (seed % 9 != 0).then_some(Tls::Off), access: None });
+        } else {
+            world.pass(false, true);
+            let tls_required = matches!(world.wanted.tls, None | Some(Tls::Required));
+            let access_enforced = matches!(world.wanted.access, None | Some(Access::Enforced));
+            assert_eq!(world.kept, Kept { uses_tls: true, tls_required, access_enforced }, "seed {seed}");
+        }
         world.stage = if world.starts_closed() { Stage::Only } else { Stage::Unused };
         world.bootstrapped = true;
         for _ in 0..60 {
@@ -125,10 +137,6 @@ pub fn nobody_is_locked_out_or_let_in_while_modes_change() {
                 1..4 => world.lead(),
                 pass => world.pass(pass != 4, pass != 5),
             }
-            assert!(
-                world.kept.uses_tls || world.stage != Stage::Only,
-                "the operator is locked out: {world:?}"
-            );
             assert!(
                 !world.starts_closed() || world.stage == Stage::Only,
                 "a new pod is locked out: {world:?}"
@@ -139,14 +147,11 @@ pub fn nobody_is_locked_out_or_let_in_while_modes_change() {
             world.lead();
         }
         let (policy, effect) = (world.policy.unwrap(), world.in_effect());
-        if world.wanted.tls != Some(Tls::Off) || policy.access != Some(Access::Enforced) {
-            assert_eq!(
-                (world.wanted.over(policy), world.situation(true).pending()),
-                (policy, None),
-                "{world:?}"
-            );
-        }
-        let MemberModes { uses_tls, tls_required, access_enforced } = effect;
+        let tls = world.wanted.tls.map(|tls| if tls == Tls::Off { Tls::Permissive } else { tls });
+        let wanted = Modes { tls, ..world.wanted };
+        assert_eq!((wanted.over(policy), world.situation(true).pending()), (policy, None), "{world:?}");
+        let MemberModes { uses_tls, peers_closed, tls_required, access_enforced } = effect;
+        assert!(uses_tls && (peers_closed || world.is_earlier), "{world:?}");
         assert_eq!(world.kept, Kept { uses_tls, tls_required, access_enforced }, "seed {seed}");
     }
 }

@@ -61,6 +61,16 @@ const BY_RULES: [(Canary, fn()); 90] = [
     (Canary::NeverRenewed, trust::everybody_accepts_everybody_while_authorities_change),
     (Canary::ExpiresWithoutKey, trust::everybody_accepts_everybody_while_authorities_change),
     (Canary::RevokedClientAuthorityStays, trust::only_a_replaced_authority_of_clients_stays_for_a_while),
+    (
+        Canary::SuppliedAuthorityBypassed,
+        trust::the_authority_of_the_user_replaces_others_and_is_never_bypassed,
+    ),
+    (
+        Canary::SuppliedAuthoritySignsAtOnce,
+        trust::the_authority_of_the_user_replaces_others_and_is_never_bypassed,
+    ),
+    (Canary::NewClusterOpen, modes::nobody_is_locked_out_or_let_in_while_modes_change),
+    (Canary::MembersStayPlain, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::MarkedEarly, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::SilenceEndsTls, modes::nobody_is_locked_out_or_let_in_while_modes_change),
     (Canary::ClosedBeforeOperator, modes::nobody_is_locked_out_or_let_in_while_modes_change),

@@ -1,6 +1,8 @@
 //! Certificates and authorities are replaced while files arrive late, members are down, and keys get lost.
 
-use planner::security::{Authority, Certificate, Holder, Lifetimes, Loaded, Rotation, Trust, Validity};
+use planner::security::{
+    Authority, Certificate, Holder, Lifetimes, Loaded, Rotation, Source, Trust, Validity,
+};
 use planner::{Fingerprint, NodeId};
 use proptest::prelude::*;
 use proptest::test_runner::TestRng;
@@ -27,6 +29,8 @@ struct World {
     /// The authorities that a slow client trusts.
     client: Vec<Fingerprint>,
     made: u32,
+    /// The authority in the user's Secret.
+    supplied: Option<Authority>,
 }
 
 impl World {
@@ -35,6 +39,7 @@ impl World {
         let trust = Trust {
             now: 0,
             lifetimes: LIFETIMES,
+            source: Source::Operator,
             current: None,
             next: None,
             former: Vec::new(),
@@ -44,7 +49,15 @@ impl World {
             retire: None,
             holders: (1..=3).map(|node| (NodeId(node), empty.clone())).collect(),
         };
-        Self { seed, random: seeded(seed), trust, members: Default::default(), client: Vec::new(), made: 0 }
+        Self {
+            seed,
+            random: seeded(seed),
+            trust,
+            members: Default::default(),
+            client: Vec::new(),
+            made: 0,
+            supplied: None,
+        }
     }
 
     fn once_in(&mut self, times: u32) -> bool {
@@ -61,13 +74,25 @@ impl World {
         self.trust.former.extend(self.trust.current.take().map(|old| old.id));
     }
 
+    fn supply(&mut self, authority: Option<Authority>) {
+        self.trust.source = Source::User(authority.as_ref().map(|authority| authority.id.clone()));
+        self.supplied = authority;
+    }
+
+    /// Returns a new authority. The next one that it displaces stays trusted.
+    fn successor(&mut self) -> Option<Authority> {
+        let new = self.supplied.clone().unwrap_or_else(|| self.make(LIFETIMES.authority));
+        self.trust.former.extend(self.trust.next.take().map(|old| old.id));
+        self.trust.former.retain(|id| *id != new.id);
+        self.trust.changed = self.trust.now;
+        Some(new)
+    }
+
     fn pass(&mut self) {
         match self.trust.rotation() {
             Rotation::Rest | Rotation::Wait(_) => {}
-            Rotation::Create => self.trust.current = Some(self.make(LIFETIMES.authority)),
-            Rotation::Introduce => {
-                (self.trust.next, self.trust.changed) = (Some(self.make(LIFETIMES.authority)), self.trust.now)
-            }
+            Rotation::Create => self.trust.current = self.successor(),
+            Rotation::Introduce => self.trust.next = self.successor(),
             Rotation::Promote => {
                 self.lose_key();
                 (self.trust.current, self.trust.changed) = (self.trust.next.take(), self.trust.now);
@@ -166,6 +191,38 @@ pub fn everybody_accepts_everybody_while_authorities_change() {
         (0..300).for_each(|_| world.tick());
         assert_eq!(world.trust.rotation(), Rotation::Rest, "seed {seed}");
         assert_eq!(world.trust.published.len(), 1, "seed {seed}");
+    }
+}
+
+#[test]
+pub fn the_authority_of_the_user_replaces_others_and_is_never_bypassed() {
+    for seed in 0..50 {
+        let mut world = World::new(seed);
+        let supplied = [(); 3].map(|()| world.make(LIFETIMES.authority));
+        if seed % 2 == 0 {
+            world.supply(None);
+            assert!(matches!(world.trust.rotation(), Rotation::Wait(_)), "the Secret is applied later");
+            world.supply(Some(supplied[0].clone()));
+        }
+        for _ in 0..1_000 {
+            world.tick();
+            let is_supplied = world.supplied.is_some() && world.trust.current == world.supplied;
+            match world.random.next_u32() as usize % 200 {
+                which @ 0..3 => world.supply(Some(supplied[which].clone())),
+                3 => world.supply(None),
+                4..8 if is_supplied && world.trust.rotation() == Rotation::Rest => {
+                    world.lose_key();
+                    world.tick();
+                    assert_eq!(world.trust.current, world.supplied, "seed {seed}");
+                }
+                _ => {}
+            }
+        }
+        world.supply(Some(supplied[0].clone()));
+        (0..300).for_each(|_| world.tick());
+        assert_eq!(world.trust.published, [supplied[0].id.clone()], "seed {seed}");
+        world.trust.replace = Some(supplied[0].id.clone());
+        assert!(matches!(world.trust.rotation(), Rotation::Wait(_)), "only the user can replace it");
     }
 }
 

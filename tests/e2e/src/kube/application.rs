@@ -78,11 +78,23 @@ impl Namespace {
         credentials: &[Credential<'_>],
         arguments: &[&str],
     ) -> Result<(bool, String), CommandError> {
+        let endpoints = format!("--endpoints=kv.{}.svc:7400", self.name());
+        self.kvctl(credentials, &[&[endpoints.as_str()], arguments].concat()).await
+    }
+
+    /// Like [`Namespace::call`], for arguments that name the cluster.
+    ///
+    /// # Errors
+    /// Fails if kvctl does not end within two minutes.
+    pub async fn kvctl(
+        &self,
+        credentials: &[Credential<'_>],
+        arguments: &[&str],
+    ) -> Result<(bool, String), CommandError> {
         const EXIT_CODE: &str = "jsonpath={.status.containerStatuses[0].state.terminated.exitCode}";
         let name = format!("kvctl-{:08x}", rand::random::<u32>());
-        let (pod, endpoints) = (format!("pod/{name}"), format!("--endpoints=kv.{}.svc:7400", self.name()));
-        self.start_pod(&name, &image("kv-node"), &[&["kvctl", &endpoints], arguments].concat(), credentials)
-            .await?;
+        let pod = format!("pod/{name}");
+        self.start_pod(&name, &image("kv-node"), &[&["kvctl"], arguments].concat(), credentials).await?;
         self.wait(&pod, EXIT_CODE, 120).await?;
         Ok((
             self.kubectl(&["get", &pod, "-o", EXIT_CODE]).await? == "0",

@@ -25,7 +25,8 @@ pub struct KvCluster<'a> {
 }
 
 impl<'a> KvCluster<'a> {
-    /// Applies a `KvCluster`. `more` has additional lines for its spec.
+    /// Applies a `KvCluster`. `more` has additional lines for its spec. Unless they set `tls` or `access`, clients need
+    /// no TLS and no grant, like the loads of most tests.
     ///
     /// # Errors
     /// Fails if Kubernetes refuses it.
@@ -35,10 +36,34 @@ impl<'a> KvCluster<'a> {
         replicas: u32,
         more: &str,
     ) -> Result<Self, CommandError> {
-        Self::apply_image(namespace, name, replicas, &image("kv-node"), more).await
+        let mut lines: Vec<&str> = more.lines().collect();
+        for (field, open) in [("tls:", "tls: {mode: Permissive}"), ("access:", "access: Open")] {
+            if !lines.iter().any(|line| line.starts_with(field)) {
+                lines.push(open);
+            }
+        }
+        Self::apply_image(namespace, name, replicas, &image("kv-node"), &lines.join("\n")).await
     }
 
-    /// Applies a `KvCluster` with another image than the current one.
+    /// Applies a `KvCluster` named `kv` with the product's defaults for whatever `more` does not set.
+    ///
+    /// # Errors
+    /// Fails if Kubernetes refuses it.
+    pub async fn with_defaults(
+        namespace: &'a Namespace,
+        replicas: u32,
+        more: &str,
+    ) -> Result<Self, CommandError> {
+        Self::apply_image(namespace, "kv", replicas, &image("kv-node"), more).await
+    }
+
+    /// Returns the `KvCluster` named `kv` that a manifest has created.
+    #[must_use]
+    pub fn existing(namespace: &'a Namespace) -> Self {
+        Self { namespace, name: "kv".to_owned() }
+    }
+
+    /// Applies a `KvCluster` with any image, and with only these additional lines in its spec.
     ///
     /// # Errors
     /// Fails if Kubernetes refuses it.

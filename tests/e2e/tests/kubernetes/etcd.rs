@@ -82,7 +82,7 @@ async fn the_port_is_opened_guarded_backed_up_and_closed() {
         // No grant names the pod that takes the backup.
         back_up(namespace, "base", &place, "Base").await?;
         delete_cluster_and_volumes(namespace).await?;
-        let spec = format!("etcd: {etcd}\naccess: Open\nrestoreFrom: {}", json!({ "place": place }));
+        let spec = format!("etcd: {etcd}\nrestoreFrom: {}", json!({ "place": place }));
         let cluster = KvCluster::apply(namespace, "kv", 3, &spec).await?;
         cluster.wait("condition=Ready", 300).await?;
         let keys = etcdctl(&endpoint(namespace).await?, &["get", "--prefix", ""]).await?;

@@ -16,6 +16,7 @@ mod operator;
 mod outages;
 mod placement;
 mod ranges;
+mod rebuild;
 mod regions;
 mod security;
 mod short;

@@ -67,6 +67,29 @@ async fn is_refused(namespace: &Namespace, credentials: &[Credential<'_>], key: 
     Ok(())
 }
 
+/// Checks that a pod without credentials in `outside` can neither read keys nor administer.
+pub async fn turns_strangers_away(namespace: &Namespace, outside: &Namespace) -> Ended {
+    let endpoints = format!("--endpoints=kv.{}.svc:7400", namespace.name());
+    let read = async || -> Ended {
+        let (is_done, output) = outside.kvctl(&[], &[&endpoints, "scan", "--all"]).await?;
+        assert!(!is_done && output.contains("TLS"), "a stranger reads keys: {output}");
+        Ok(())
+    };
+    tokio::try_join!(read(), cannot_administer(namespace, outside, &[], "TLS")).map(drop)
+}
+
+async fn cannot_administer(
+    namespace: &Namespace,
+    outside: &Namespace,
+    credentials: &[Credential<'_>],
+    why: &str,
+) -> Ended {
+    let endpoint = format!("--admin-endpoint=kv-m1-0.kv-peers.{}.svc:7401", namespace.name());
+    let (is_done, output) = outside.kvctl(credentials, &["access", "show", &endpoint]).await?;
+    assert!(!is_done && output.contains(why), "{credentials:?} administers: {output}");
+    Ok(())
+}
+
 /// Stores a certificate in a Secret, as cert-manager does.
 pub async fn issue(namespace: &Namespace, authority: &Authority, name: &str, purpose: &Purpose) -> Ended {
     let pair = authority.sign(name, purpose, Duration::DAY)?;
@@ -112,7 +135,7 @@ mod short {
     #[tokio::test]
     async fn a_cluster_is_closed_from_its_start() {
         scene("closed", async |namespace| {
-            let cluster = KvCluster::apply(namespace, "kv", 1, CLOSED).await?;
+            let cluster = KvCluster::with_defaults(namespace, 1, "audit: true").await?;
             cluster.wait("condition=Ready", 120).await?;
             grant(namespace).await?;
             let load = load_with_token(namespace, &cluster).await?;
@@ -141,10 +164,19 @@ mod short {
             issue(namespace, &company, "server", &Purpose::Server(names.into())).await?;
             issue(namespace, &company, "app", &Purpose::Client).await?;
             issue(namespace, &company, "boss", &Purpose::Administrator).await?;
-            change(&cluster, json!({ "tls": { "secrets": { "server": "server" } } })).await?;
+            issue(namespace, &company, "kvcluster-sql", &Purpose::Client).await?;
+            let secrets = json!({ "server": "server", "clientAuthority": "app" });
+            change(&cluster, json!({ "tls": { "secrets": secrets }, "access": "Enforced" })).await?;
             tokio::try_join!(
                 writes(namespace, &[AuthorityOf("app"), Certificate("app")], "load"),
                 is_refused(namespace, &[AuthorityOf("app"), Certificate("boss")], "load", "CN=boss"),
+                // Members do not even take it for a client of that name.
+                async {
+                    let impostor = [AuthorityOf("app"), Certificate("kvcluster-sql")];
+                    let (is_done, output) = namespace.call(&impostor, &["get", "load"]).await?;
+                    assert!(!is_done && !output.contains("certificate:CN=kvcluster-sql"), "{output}");
+                    Ended::Ok(())
+                },
             )?;
             // The pass that completes this change also sees that the grant is gone.
             namespace.kubectl(&["delete", "kvaccess/app"]).await?;
@@ -152,6 +184,27 @@ mod short {
             is_refused(namespace, &[AuthorityOf("app"), Certificate("app")], "load", "CN=app").await?;
             assert_eq!(cluster.pods().await?, pods, "members were restarted");
             assert_discreet(namespace).await
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn an_open_cluster_says_so_and_has_no_strangers_as_administrators() {
+        scene("open", async |namespace| {
+            let cluster = KvCluster::apply(namespace, "kv", 1, "tls: {mode: 'Off'}\naccess: Open").await?;
+            cluster.wait("condition=Ready", 120).await?;
+            cluster
+                .wait("jsonpath={.status.conditions[?(@.type=='Open')].reason}=AccessNotEnforced", 60)
+                .await?;
+            tokio::try_join!(
+                writes(namespace, &[], "other"),
+                cannot_administer(namespace, namespace, &[], "TLS"),
+                cannot_administer(namespace, namespace, &[OWN], "anonymous"),
+                cannot_administer(namespace, namespace, &[OWN, Token], "serviceaccount:"),
+            )?;
+            let refusal = cluster.patch(r#"{"spec": {"access": null, "sql": {}}}"#).await.unwrap_err();
+            assert!(refusal.to_string().contains("to add sql to an open cluster"), "{refusal}");
+            Ok(())
         })
         .await;
     }
@@ -207,7 +260,7 @@ async fn a_released_cluster_is_closed_renewed_and_opened_again_under_load() {
             change(&cluster, json!({ "tls": tls })).await?;
             secure.more(100).await?;
         }
-        assert_eq!(status(&cluster, "membersUseTls").await?, false);
+        assert_eq!(status(&cluster, "membersUseTls").await?, true);
         writes(namespace, &[], "other").await?;
         assert_undisturbed("Enforced, Required, renewals, Open and Off with TLS", &secure.stop().await?);
         assert!(
@@ -234,6 +287,7 @@ async fn a_closed_cluster_survives_the_loss_of_its_authority_and_of_its_kvcluste
         cluster
             .wait("jsonpath={.status.security.replacement}=giving clients time to get the new authority", 120)
             .await?;
+        cluster.wait("condition=Ready=False", 10).await?;
         // Makes the kubelet update the client's ConfigMap at once.
         namespace.kubectl(&["annotate", "pod/load-token", "refresh=now"]).await?;
         load.more(200).await?;
@@ -241,7 +295,7 @@ async fn a_closed_cluster_survives_the_loss_of_its_authority_and_of_its_kvcluste
         event(namespace, "RetireAuthority", 120).await?;
 
         namespace.kubectl(&["delete", "kvcluster/kv", "--cascade=orphan"]).await?;
-        let cluster = KvCluster::apply(namespace, "kv", 3, "").await?;
+        let cluster = KvCluster::with_defaults(namespace, 3, "").await?;
         cluster.wait("condition=Ready", 120).await?;
         load.more(200).await?;
         assert_undisturbed("authority and KvCluster lost", &load.stop().await?);
@@ -251,7 +305,7 @@ async fn a_closed_cluster_survives_the_loss_of_its_authority_and_of_its_kvcluste
         namespace.wait("secret/kv-m1-tls", "delete", 60).await?;
         Operator::kubectl(&["delete", &keyring(namespace)]).await?;
         let cluster =
-            KvCluster::apply(namespace, "kv", 3, "  retention: Delete\nretainedVolumes: Adopt").await?;
+            KvCluster::with_defaults(namespace, 3, "  retention: Delete\nretainedVolumes: Adopt").await?;
         cluster.wait("condition=Ready", 180).await?;
         assert_eq!(
             (cluster.members().await?, status(&cluster, "accessEnforced").await?),

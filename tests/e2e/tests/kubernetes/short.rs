@@ -3,21 +3,32 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use e2e::kube::{CommandError, KvCluster, Namespace, kubectl, kubectl_stdin, scene};
+use e2e::kube::{CommandError, KvCluster, Namespace, image, kubectl, kubectl_stdin, scene};
 
+use crate::security::turns_strangers_away;
 use crate::{assert_correct, assert_undisturbed};
 
+/// Follows the README.
 #[tokio::test]
-async fn three_members_are_ready_within_a_minute() {
+async fn three_members_are_ready_within_a_minute_and_admit_only_their_application() {
     scene("install", async |namespace| {
         let begun = Instant::now();
-        let cluster = KvCluster::running(namespace, 3, 120).await?;
+        let manifest = std::fs::read_to_string("../../manifests/examples/quickstart.yaml")?
+            .replace("localhost/kv-node:0.3.0", &image("kv-node"))
+            .replace(":default/", &format!(":{}/", namespace.name()))
+            .replace(".default.svc", &format!(".{}.svc", namespace.name()));
+        namespace.apply(&manifest).await?;
+        let cluster = KvCluster::existing(namespace);
+        cluster.wait_available(120).await?;
         let took = begun.elapsed();
         println!("three members: available after {:.1} s", took.as_secs_f64());
         assert!(took < Duration::from_secs(60), "three members: available after {took:?}");
         assert_eq!(cluster.members().await?.len(), 3);
-        cluster.kvctl(&["put", "greeting", "hello"]).await?;
-        assert_eq!(cluster.kvctl(&["get", "greeting"]).await?.trim_end(), "hello");
+        namespace.wait("job/hello", "condition=Complete", 180).await?;
+        assert_eq!(namespace.kubectl(&["logs", "job/hello", "--container=get"]).await?.trim_end(), "hello");
+        cluster.wait("condition=Open=False", 60).await?;
+        turns_strangers_away(namespace, namespace).await?;
+        assert_eq!(cluster.kvctl(&["get", "hello/greeting"]).await?.trim_end(), "hello");
         Ok(())
     })
     .await;
@@ -77,7 +88,7 @@ async fn invalid_specs_are_rejected() {
             assert!(message.contains(why), "{name} with {more:?}: {message}");
         };
         rejected("kv", 0, "", "spec.replicas").await;
-        rejected("kv", 3, "tls: {mode: 'Off'}\naccess: Enforced", "cannot be Enforced").await;
+        rejected("kv", 3, "sql: {passwordSecret: My_Secret}", "name of a Secret").await;
         rejected("kv", 3, "tls: {certificateLifetime: 90d}", "at least 3m").await;
         rejected("kv", 3, "tls: {authorityLifetime: 2160h}", "four times").await;
         rejected("kv", 3, "readMode: Sometimes", "spec.readMode").await;

@@ -1,9 +1,11 @@
 //! `spec.sql`, with the programs of PostgreSQL on this machine.
 
+use std::error::Error;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
 use e2e::kube::{KvCluster, LocalKube, Namespace, scene};
+use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
 use crate::Ended;
@@ -14,16 +16,38 @@ const BALANCES: &str = "SELECT count(DISTINCT total), min(total) IS NOT NULL FRO
     SELECT sum(total) FROM totals) sums (total)";
 
 /// How to reach the gateways.
-struct Sql {
+pub struct Sql {
     uri: String,
+    authority: NamedTempFile,
     /// The address of the Service, whose name this machine cannot resolve.
     address: String,
 }
 
 impl Sql {
+    /// Copies what an application needs from the Secret of the gateways.
+    pub async fn of(namespace: &Namespace) -> Result<Self, Box<dyn Error>> {
+        let entry = async |name: &str| {
+            let content = format!("go-template={{{{index .data {name:?} | base64decode}}}}");
+            namespace.kubectl(&["get", "secret/kv-sql", "-o", &content]).await
+        };
+        let mut sql =
+            Self { uri: entry("uri").await?, authority: NamedTempFile::new()?, address: String::new() };
+        std::fs::write(&sql.authority, entry("ca.crt").await?)?;
+        sql.resolve(namespace).await?;
+        Ok(sql)
+    }
+
+    /// Looks up the address of the Service.
+    pub async fn resolve(&mut self, namespace: &Namespace) -> Ended {
+        self.address =
+            namespace.kubectl(&["get", "service/kv-sql", "-o", "jsonpath={.spec.clusterIP}"]).await?;
+        Ok(())
+    }
+
     fn start(&self, program: &str, arguments: &[&str]) -> Child {
         let mut command = Command::new(Path::new(&std::env::var("POSTGRES_BIN").unwrap()).join(program));
-        command.args(arguments).arg(&self.uri).env("PGHOSTADDR", &self.address).kill_on_drop(true);
+        command.args(arguments).arg(&self.uri).kill_on_drop(true);
+        command.env("PGHOSTADDR", &self.address).env("PGSSLROOTCERT", self.authority.path());
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
@@ -31,7 +55,7 @@ impl Sql {
         self.start("psql", &["-XAt", "-c", sql]).wait_with_output().await.unwrap()
     }
 
-    async fn query(&self, sql: &str) -> String {
+    pub async fn query(&self, sql: &str) -> String {
         succeeded(self.try_query(sql).await)
     }
 
@@ -75,14 +99,9 @@ async fn gateways(namespace: &Namespace) -> Vec<String> {
 #[tokio::test]
 async fn pgbench_keeps_its_balances_through_builds_scaling_and_kills() {
     scene("sql", async |namespace| -> Ended {
-        let refusal = KvCluster::apply(namespace, "kv", 3, "sql: {}").await.err().unwrap();
-        assert!(refusal.to_string().contains("sql needs access to be set"), "{refusal}");
-        let cluster = KvCluster::apply(namespace, "kv", 3, "sql: {}\naccess: Enforced\ntls: {mode: Required}").await?;
+        let cluster = KvCluster::with_defaults(namespace, 3, "sql: {}").await?;
         cluster.wait("condition=Ready", 240).await?;
-        let sql = Sql {
-            uri: namespace.kubectl(&["get", "secret/kv-sql", "-o", "go-template={{.data.uri | base64decode}}"]).await?,
-            address: namespace.kubectl(&["get", "service/kv-sql", "-o", "jsonpath={.spec.clusterIP}"]).await?,
-        };
+        let mut sql = Sql::of(namespace).await?;
         succeeded(sql.start("pgbench", &["--initialize"]).wait_with_output().await?);
 
         let mut pgbench = sql.pgbench();
@@ -118,9 +137,13 @@ async fn pgbench_keeps_its_balances_through_builds_scaling_and_kills() {
         assert_eq!(sql.query(BALANCES).await, "1|t");
         assert_eq!(sql.query("CALL kv_check()").await, "by_balance|100000\ntotals|100000");
         cluster.patch(r#"{"spec": {"sql": null}}"#).await?;
-        for object in ["deployment", "pdb", "secret", "service"] {
+        for object in ["deployment", "pdb", "service"] {
             namespace.wait(&format!("{object}/kv-sql"), "delete", 60).await?;
         }
+        cluster.patch(r#"{"spec": {"sql": {}}}"#).await?;
+        cluster.wait("condition=Ready", 120).await?;
+        sql.resolve(namespace).await?;
+        assert_eq!(sql.query(BALANCES).await, "1|t");
         Ok(())
     })
     .await;

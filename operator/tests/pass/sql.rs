@@ -1,0 +1,135 @@
+//! The Secrets and the pods of SQL gateways.
+
+use certificates::{About, Authority, Purpose};
+use k8s_openapi::ByteString;
+use operator::metrics::ClusterKey;
+use operator::objects::annotations;
+use operator::security::cleanup;
+use serde_json::{Value, json};
+use time::Duration;
+
+use crate::pass::condition;
+use crate::pass::security::{KEYRING, USERS, as_on_windows, edit, entry, one_member, pass, trouble};
+use crate::pass::world::{CLAIMS, CLUSTER, World};
+
+const SUPERUSER: &str = "/api/v1/namespaces/shop/secrets/kv-sql";
+const FILES: &str = "/api/v1/namespaces/shop/secrets/kv-sql-tls";
+const DEPLOYMENT: &str = "/apis/apps/v1/namespaces/shop/deployments/kv-sql";
+
+fn roll_out(world: &World, updated: u32) {
+    let status = json!({ "replicas": 2, "updatedReplicas": updated, "availableReplicas": 2 });
+    edit(world, DEPLOYMENT, |deployment| deployment["status"] = status);
+}
+
+#[tokio::test]
+async fn gateways_get_the_labels_of_pods() {
+    let (world, _node) = one_member(json!({ "sql": {}, "podLabels": { "team": "shop" } })).await;
+    pass(&world).await;
+    let spec = world.api.get(DEPLOYMENT).unwrap()["spec"].take();
+    assert_eq!(spec["template"]["metadata"]["labels"]["team"], "shop");
+    assert_eq!(spec["selector"]["matchLabels"]["team"], Value::Null, "a selector cannot be changed");
+}
+
+#[tokio::test]
+async fn the_uri_verifies_the_server_and_binds_the_channel_once_all_gateways_can() {
+    let (world, _node) = one_member(json!({ "sql": {} })).await;
+    let parameters = async || {
+        pass(&world).await;
+        entry(&world, SUPERUSER, "uri").split_once('?').unwrap().1.to_owned()
+    };
+    assert_eq!(parameters().await, "sslmode=verify-full&channel_binding=require");
+
+    let earlier = ByteString(b"postgresql://admin:x@kv-sql.shop.svc:5432/postgres?sslmode=require".into());
+    edit(&world, SUPERUSER, |secret| secret["data"]["uri"] = json!(earlier));
+    roll_out(&world, 2);
+    assert_eq!(parameters().await, "sslmode=verify-full");
+    edit(&world, DEPLOYMENT, |deployment| {
+        deployment["spec"]["template"]["spec"]["containers"][0]["image"] = json!("kv-node:2")
+    });
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["image"] = json!("kv-node:2"));
+    roll_out(&world, 1);
+    assert_eq!(parameters().await, "sslmode=verify-full");
+    roll_out(&world, 2);
+    assert_eq!(parameters().await, "sslmode=verify-full&channel_binding=require");
+}
+
+#[tokio::test]
+async fn the_password_stays_for_as_long_as_the_data() {
+    let (world, _node) = one_member(json!({ "sql": {} })).await;
+    pass(&world).await;
+    let password = entry(&world, SUPERUSER, "password");
+    for sql in [Value::Null, json!({})] {
+        edit(&world, CLUSTER, |cluster| cluster["spec"]["sql"] = sql.clone());
+        pass(&world).await;
+        assert_eq!(world.api.get(DEPLOYMENT).is_some(), !sql.is_null());
+        assert_eq!(entry(&world, SUPERUSER, "password"), password);
+    }
+    assert_eq!(world.api.get(SUPERUSER).unwrap()["metadata"]["ownerReferences"], Value::Null);
+    for (gone, stays) in [(CLUSTER, true), (&format!("{CLAIMS}/kv-m1"), false)] {
+        world.api.remove(gone);
+        cleanup::run(&world.kube(), &ClusterKey::new("shop", "kv")).await.unwrap();
+        assert_eq!(world.api.get(SUPERUSER).is_some(), stays, "{gone}");
+    }
+}
+
+#[tokio::test]
+async fn the_password_of_the_user_is_awaited_and_read_as_people_save_it() {
+    let (world, _node) = one_member(json!({ "sql": { "passwordSecret": "mine" } })).await;
+    pass(&world).await;
+    assert_eq!((trouble(&world), world.api.get(SUPERUSER)), (json!("InvalidSecret"), None));
+    let plain = |text: &str| ByteString(text.into());
+    for (saved, read, reason) in [
+        (plain("one\n"), "one", "None"),
+        (plain("\u{feff}two\r\n"), "two", "None"),
+        (as_on_windows("p@ss wörd\n"), "p@ss wörd", "None"),
+        (plain("\n"), "p@ss wörd", "InvalidSecret"),
+        (plain("two\nlines"), "p@ss wörd", "InvalidSecret"),
+    ] {
+        world.api.put(USERS, &json!({ "data": { "password": saved } }));
+        pass(&world).await;
+        assert_eq!((entry(&world, SUPERUSER, "password").as_str(), trouble(&world)), (read, json!(reason)));
+    }
+    assert!(entry(&world, SUPERUSER, "uri").starts_with("postgresql://admin:p%40ss%20w%C3%B6rd@"));
+
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["sql"] = json!({}));
+    edit(&world, SUPERUSER, |secret| secret["data"]["password"] = json!(as_on_windows("edited\n")));
+    pass(&world).await;
+    assert_eq!(entry(&world, SUPERUSER, "password"), "edited");
+}
+
+#[tokio::test]
+async fn gateways_keep_their_authority_after_its_key_is_lost_until_the_user_decides() {
+    let (world, _node) = one_member(json!({ "sql": {} })).await;
+    let ready = || condition(&world.api, "Ready").unwrap()["status"].take();
+    pass(&world).await;
+    roll_out(&world, 2);
+    let (shown, old) = (entry(&world, FILES, "server.crt"), entry(&world, SUPERUSER, "ca.crt"));
+    world.api.remove(KEYRING);
+    for _ in 0..3 {
+        pass(&world).await;
+        assert_eq!(entry(&world, FILES, "server.crt"), shown);
+        assert_eq!((trouble(&world), ready()), (json!("AuthorityLost"), json!("False")));
+    }
+    let id = json!(About::of_pem(&old)[0].fingerprint);
+    edit(&world, CLUSTER, |cluster| cluster["metadata"]["annotations"][annotations::RETIRE_AUTHORITY] = id);
+    for _ in 0..3 {
+        pass(&world).await;
+    }
+    assert_ne!(entry(&world, FILES, "server.crt"), shown);
+    assert_eq!((trouble(&world), ready()), (json!("None"), json!("True")));
+}
+
+#[tokio::test]
+async fn gateways_trust_the_server_certificate_that_members_show() {
+    let (world, _node) = one_member(json!({ "sql": {}, "tls": { "secrets": { "server": "mine" } } })).await;
+    let company = Authority::new("company", Duration::DAY).unwrap();
+    let names = ["kv.shop.svc", "*.kv-peers.shop.svc"].map(str::to_owned);
+    let pair = company.sign("kv", &Purpose::Server(names.into()), Duration::DAY).unwrap();
+    let [certificate, key, authority] =
+        [&pair.certificate, &pair.key, &company.pair().certificate].map(|text| as_on_windows(text));
+    for data in [json!({ "tls.crt": certificate, "tls.key": key, "ca.crt": authority }), json!({})] {
+        world.api.put(USERS, &json!({ "data": data }));
+        pass(&world).await;
+        assert!(entry(&world, FILES, "ca.crt").contains(&company.pair().certificate));
+    }
+}
