@@ -69,9 +69,9 @@ impl Maintainer<'_> {
     }
 }
 
-/// Returns the image of the gateways, unless some of them may still run an earlier one.
-pub(crate) fn runs_only(deployment: &Deployment) -> Option<&str> {
-    gateways::image(deployment).filter(|_| waiting(deployment).is_none())
+/// Whether all gateways run this image.
+pub(crate) fn runs_only(deployment: &Deployment, image: &str) -> bool {
+    gateways::image(deployment) == Some(image) && waiting(deployment).is_none()
 }
 
 fn waiting(deployment: &Deployment) -> Option<Waiting> {

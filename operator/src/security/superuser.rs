@@ -12,7 +12,7 @@ use super::{Outcome, Security, supplied};
 use crate::api::Sql;
 use crate::error::Error;
 use crate::gateways::runs_only;
-use crate::objects::gateways::{PASSWORD, image};
+use crate::objects::gateways::PASSWORD;
 use crate::objects::names::{self, SQL_PORT};
 use crate::objects::{labels, metadata};
 
@@ -21,8 +21,8 @@ const USER: &str = "admin";
 const URI: &str = "uri";
 /// The parameter that keeps whoever intercepts a connection from relaying the login.
 const BINDING: &str = "&channel_binding=require";
-/// The entry with the image of gateways that version 0.2.0 has started, which may have no channel binding.
-const UNBOUND_IMAGE: &str = "image-without-channel-binding";
+/// How the versions begin whose gateways have no channel binding.
+const WITHOUT_BINDING: [&str; 2] = ["0.1.", "0.2."];
 
 impl Security<'_> {
     pub(super) async fn keep_superuser(self, keyring: &Keyring, outcome: &mut Outcome) -> Result<(), Error> {
@@ -31,10 +31,10 @@ impl Security<'_> {
         let name = names::gateways(cluster);
         let found = live.read::<Secret>(&name).await?;
         let Some(password) = self.password(sql, found.as_ref(), outcome).await else { return Ok(()) };
-        let unbound = self.unbound_image(found.as_ref()).await?;
+        let binding = if self.can_bind(found.as_ref()).await? { BINDING } else { "" };
         let host = format!("{name}.{}.svc", cluster.namespace().unwrap_or_default());
-        let (login, binding) = (escaped(&password), if unbound.is_some() { "" } else { BINDING });
-        let mut entries = Entries::from([
+        let login = escaped(&password);
+        let entries = Entries::from([
             (
                 URI,
                 format!(
@@ -47,7 +47,6 @@ impl Security<'_> {
             (PASSWORD, password),
             (files::AUTHORITIES, keyring.bundle()),
         ]);
-        entries.extend(unbound.map(|image| (UNBOUND_IMAGE, image)));
         let metadata = metadata::free(cluster, name, labels::of_keyring(cluster));
         secret::write(live, found.as_ref(), metadata, entries).await.map(drop)
     }
@@ -64,16 +63,19 @@ impl Security<'_> {
         Some(held.unwrap_or_else(|| format!("{:032x}", rand::random::<u128>())))
     }
 
-    /// Returns the image that the gateways had when their URI lacked channel binding, until all of them run another one.
-    async fn unbound_image(self, found: Option<&Secret>) -> Result<Option<String>, Error> {
-        let is_unbound = |found: &&Secret| secret::text(found, URI).is_some_and(|uri| !uri.contains(BINDING));
-        let Some(found) = found.filter(is_unbound) else { return Ok(None) };
-        let Some(deployment) = self.live.read::<Deployment>(&found.name_any()).await? else {
-            return Ok(None);
-        };
-        let unbound = secret::text(found, UNBOUND_IMAGE).or(image(&deployment));
-        let is_gone = runs_only(&deployment).is_some_and(|running| Some(running) != unbound);
-        Ok(unbound.filter(|_| !is_gone).map(str::to_owned))
+    /// Whether all gateways have channel binding. They report no version, but have the image of the members.
+    async fn can_bind(self, found: Option<&Secret>) -> Result<bool, Error> {
+        let mut reports = self.seen.members.values().filter_map(|sight| sight.status.as_ref());
+        if reports.any(|report| WITHOUT_BINDING.iter().any(|old| report.version.starts_with(old))) {
+            return Ok(false);
+        }
+        if found.and_then(|found| secret::text(found, URI)).is_some_and(|uri| uri.contains(BINDING)) {
+            return Ok(true);
+        }
+        let cluster = self.live.cluster;
+        let deployment = self.live.read::<Deployment>(&names::gateways(cluster)).await?;
+        Ok(deployment
+            .is_none_or(|found| self.seen.leader().is_some() && runs_only(&found, &cluster.spec.image)))
     }
 }
 

@@ -32,21 +32,17 @@ async fn gateways_get_the_labels_of_pods() {
 
 #[tokio::test]
 async fn the_uri_verifies_the_server_and_binds_the_channel_once_all_gateways_can() {
-    let (world, _node) = one_member(json!({ "sql": {} })).await;
+    let (world, node) = one_member(json!({ "sql": {} })).await;
     let parameters = async || {
         pass(&world).await;
         entry(&world, SUPERUSER, "uri").split_once('?').unwrap().1.to_owned()
     };
     assert_eq!(parameters().await, "sslmode=verify-full&channel_binding=require");
 
-    let earlier = ByteString(b"postgresql://admin:x@kv-sql.shop.svc:5432/postgres?sslmode=require".into());
-    edit(&world, SUPERUSER, |secret| secret["data"]["uri"] = json!(earlier));
+    node.change(|status| status.version = "0.2.0".to_owned());
     roll_out(&world, 2);
     assert_eq!(parameters().await, "sslmode=verify-full");
-    edit(&world, DEPLOYMENT, |deployment| {
-        deployment["spec"]["template"]["spec"]["containers"][0]["image"] = json!("kv-node:2")
-    });
-    edit(&world, CLUSTER, |cluster| cluster["spec"]["image"] = json!("kv-node:2"));
+    node.change(|status| status.version = "0.3.0".to_owned());
     roll_out(&world, 1);
     assert_eq!(parameters().await, "sslmode=verify-full");
     roll_out(&world, 2);
