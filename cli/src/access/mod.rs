@@ -100,13 +100,12 @@ async fn explain(
         StoredPolicy { policy: Some(policy), member_tls: status.member_tls },
     );
     let grant = rules.grant(caller, need);
-    let object = Object::default()
-        .with("granted", grant.is_some())
-        .with("grant", grant)
-        .with("enforced", status.access_enforced);
+    let is_enforced = status.access_enforced || need == Need::ADMIN && status.certified_node > 0;
+    let object =
+        Object::default().with("granted", grant.is_some()).with("grant", grant).with("enforced", is_enforced);
     print(format, object, || match grant {
         Some(grant) => format!("yes, by the grant {grant:?}"),
-        None if status.access_enforced => format!("no, {}", Missing::new(caller, need)),
+        None if is_enforced => format!("no, {}", Missing::new(caller, need)),
         None => "no grant allows it, but access is not enforced".to_owned(),
     })?;
     Ok(if grant.is_some() { ExitCode::SUCCESS } else { NO.into() })
@@ -152,12 +151,11 @@ async fn apply(endpoints: &[String], dialer: &Dialer, format: Format, path: &Pat
 fn is_in_effect(policy: &Policy, status: &SecurityStatus) -> bool {
     let needs_enforcing = policy.access() == proto::admin::v1::AccessMode::Enforced;
     match stage::wanted(policy) {
-        MemberTls::Only => {
+        MemberTls::Unused => status.member_tls() == MemberTls::Unused,
+        // Permissive promises nothing while a member has no certificate.
+        _ => {
             (status.access_enforced || !needs_enforcing)
                 && (status.tls_required || policy.tls() != TlsMode::Required)
         }
-        // Permissive promises nothing while a member has no certificate.
-        MemberTls::Used => true,
-        MemberTls::Unused => status.member_tls() == MemberTls::Unused,
     }
 }

@@ -269,15 +269,15 @@ fn policy(chain: &Chain, nodes: &[Founder]) -> Result<Bytes, Failure> {
         .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
     let uncertified =
         nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0));
-    let member_tls = match (access::stage::wanted(&policy), uncertified) {
-        (wanted, None) => wanted,
-        (pb::MemberTls::Only, Some(node)) => {
+    let member_tls = match uncertified {
+        None => access::stage::wanted(&policy),
+        Some(node) if access::stage::is_closed(&policy) => {
             return Err(Failure::Refused(format!(
                 "the policy needs TLS, but {} has no member certificate",
                 node.endpoint
             )));
         }
-        _ => pb::MemberTls::Unused,
+        Some(_) => pb::MemberTls::Unused,
     };
     Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
 }

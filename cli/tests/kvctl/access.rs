@@ -37,7 +37,12 @@ async fn a_cluster_goes_from_open_to_enforced() {
         assert!(shown.contains(row) && !shown.contains("secret"), "{shown}");
     }
 
-    run(&[], "access apply -", "access: enforced").fails(6, "could not administer");
+    run(&shop, "admin reserve", "").fails(7, "certificate:CN=shop may not administer");
+    assert_ne!(run(&[], "admin reserve --timeout 1s", "").code, 0);
+    let promoted = GRANT.replace("Read, write", "admin");
+    run(&ann, "access apply -", &promoted).success();
+    run(&shop, "access apply -", GRANT).fails(6, "could not administer");
+    run(&ann, "access apply -", GRANT).success();
     run(&ann, "access apply -", "{access: enforced, tls: required}").success();
     run(&shop, "put shop/a 1", "").success();
     run(&shop, "scan --prefix shop/", "").success();

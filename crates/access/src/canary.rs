@@ -33,6 +33,8 @@ canaries::canaries! {
     RemovedMemberAccepted,
     /// The leader moves to the next stage of TLS without waiting for the members.
     StageWithoutMembers,
+    /// Anybody may administer a cluster that is open to clients.
+    StrangerAdministers,
 }
 
 canaries::planting!();

@@ -148,6 +148,8 @@ impl Gate {
             (Audience::Clients, _) => Err(Refusal::RulesUnknown),
             (Audience::Members, _) if is_plain => Ok(None),
             (Audience::Members, _) => self.admit_member(caller).map(|()| None),
+            // Until members use TLS, they ask each other for their status without it.
+            (Audience::Observers, _) if self.accepts_plain(Port::Peer) => self.admit_by_mode(caller),
             (Audience::Observers | Audience::Administrators, _) => self.admit_administrator(caller, now),
         }
     }
@@ -165,15 +167,18 @@ impl Gate {
         if is_removed { Err(Refusal::Removed(*node)) } else { Ok(()) }
     }
 
+    /// The modes are about keys. A node that can tell its callers apart lets no stranger administer in any mode.
     fn admit_administrator(&self, caller: &Caller, now: Duration) -> Verdict {
-        let is_closed = !self.accepts_plain(Port::Peer);
+        let is_guarded = self.standing.is_certified && !planted(Canary::StrangerAdministers);
         match caller {
-            Caller::Anonymous | Caller::Member(_) if is_closed => {
-                Err(Refusal::Missing(Missing::new(caller, Need::ADMIN)))
-            }
-            Caller::Client(_) if is_closed && !self.knows_rules(now) => Err(Refusal::RulesUnknown),
-            _ => self.by_mode(|| self.require(caller, Need::ADMIN)),
+            _ if !is_guarded && self.accepts_plain(Port::Peer) => self.admit_by_mode(caller),
+            Caller::Client(_) if !self.knows_rules(now) => Err(Refusal::RulesUnknown),
+            _ => self.require(caller, Need::ADMIN).map(|()| None).map_err(Refusal::Missing),
         }
+    }
+
+    fn admit_by_mode(&self, caller: &Caller) -> Verdict {
+        self.by_mode(|| self.require(caller, Need::ADMIN))
     }
 
     /// Decides whether a caller may make a request on keys.
@@ -249,15 +254,11 @@ impl Gate {
     }
 }
 
-/// Returns whether a caller could not take back a policy once it is in effect.
+/// Returns whether a caller could not take back a policy, in a cluster whose members have certificates.
 #[must_use]
 pub fn locks_out(policy: &Policy, caller: &Caller) -> bool {
-    let stored =
-        StoredPolicy { policy: Some(policy.clone()), member_tls: crate::stage::wanted(policy).into() };
-    let standing = Standing { is_certified: true, confirmed: Some(Duration::ZERO), ..Standing::default() };
-    Gate { rules: Arc::new(Rules::new(1, stored)), standing }
-        .admit_administrator(caller, Duration::ZERO)
-        .is_err()
+    let stored = StoredPolicy { policy: Some(policy.clone()), ..StoredPolicy::default() };
+    !Rules::new(1, stored).allow(caller, Need::ADMIN)
 }
 
 impl Origin {

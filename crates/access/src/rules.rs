@@ -8,6 +8,7 @@ use crate::caller::{ANONYMOUS, Caller};
 use crate::canary::{Canary, planted};
 use crate::need::Need;
 use crate::spans::Spans;
+use crate::stage;
 use crate::token::Issuers;
 
 /// One version of the policy. The default is that of a new cluster.
@@ -78,9 +79,13 @@ impl Rules {
         self.is_set
     }
 
-    /// Returns whether an administrator has set a policy, and all of it has taken effect.
+    /// Returns whether an administrator has set a policy, and its modes have taken effect.
     pub(crate) fn is_in_effect(&self) -> bool {
-        self.is_set && self.member_tls >= crate::stage::wanted(&self.policy)
+        let needed = match stage::wanted(&self.policy) {
+            MemberTls::Only if !stage::is_closed(&self.policy) => MemberTls::Used,
+            wanted => wanted,
+        };
+        self.is_set && self.member_tls >= needed
     }
 
     /// Returns whether a caller has a right, regardless of the mode.

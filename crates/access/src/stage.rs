@@ -13,14 +13,17 @@ use proto::admin::v1::{AccessMode, MemberTls, Policy, SecurityStatus, TlsMode};
 use crate::canary::{Canary, planted};
 use crate::rules::Rules;
 
-/// Returns the stage that a policy needs.
+/// Returns whether a policy requires TLS or enforces access. Both take effect only at the stage `Only`.
+#[must_use]
+pub fn is_closed(policy: &Policy) -> bool {
+    policy.tls() == TlsMode::Required || policy.access() == AccessMode::Enforced
+}
+
+/// Returns the stage towards which the leader moves. Before `Only`, anybody can pose as a member, so a cluster goes there
+/// whatever it asks of its clients.
 #[must_use]
 pub fn wanted(policy: &Policy) -> MemberTls {
-    match (policy.tls(), policy.access()) {
-        (TlsMode::Required, _) | (_, AccessMode::Enforced) => MemberTls::Only,
-        (TlsMode::Unspecified | TlsMode::Permissive, _) => MemberTls::Used,
-        (TlsMode::Off, _) => MemberTls::Unused,
-    }
+    if policy.tls() == TlsMode::Off && !is_closed(policy) { MemberTls::Unused } else { MemberTls::Only }
 }
 
 /// Returns the next stage, or `None` if the wanted one is reached.

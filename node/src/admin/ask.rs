@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Returns the status of the node at `address`, a host:port, or why it is not available.
 pub(super) async fn status_at(address: &str, book: &AddressBook) -> Result<NodeStatusResponse, String> {
-    status_over(connect_to(address, book)).await
+    status_over(connect_to(address, book, Encrypt::ByPolicy)).await
 }
 
 /// Returns the status of a member if both sides accept each other's certificates, even while members do not use TLS.

@@ -107,7 +107,7 @@ impl Security for SecurityService {
         }
         let policy = succeed(gate.rules.policy(), policy, self.book.guard().now());
         check_policy(&policy).map_err(|error| errors::invalid(error.to_string()))?;
-        if stage::wanted(&policy) == pb::MemberTls::Only && !gate.standing.is_certified {
+        if stage::is_closed(&policy) && !gate.standing.is_certified {
             return Err(errors::impossible(
                 "members need certificates before TLS can be required or access enforced: make them with \
                  `kvctl certs --member`, and restart each node with tls_dir",
@@ -120,7 +120,7 @@ impl Security for SecurityService {
         {
             return Err(errors::not_now("not all members know etcd-read and etcd-write: upgrade them first"));
         }
-        if locks_out(&policy, call.caller()) {
+        if gate.standing.is_certified && locks_out(&policy, call.caller()) {
             return Err(errors::impossible(format!(
                 "{} could not administer the cluster under this policy: apply it with an administrator's certificate",
                 call.caller()

@@ -21,7 +21,7 @@ use tower::ServiceExt;
 use super::connections::{Server, run_all, serve_one};
 use super::front::{Front, Services};
 use crate::guard::{Pass, RELAYED};
-use crate::transport::{AddressBook, connect_to, with_causes};
+use crate::transport::{AddressBook, Encrypt, connect_to, with_causes};
 
 /// Serves the socket until `drained` becomes true. A node without a certificate has none, because its ports are open.
 pub(super) async fn serve(
@@ -70,10 +70,13 @@ async fn dispatch(
     if is_here || Audience::of(request.uri().path()) == Some(Audience::Clients) {
         return front.answer(request).await;
     }
+    // The other node takes an administrative call only from a member that shows its certificate.
+    let is_certified = book.guard().gate().standing.is_certified;
+    let encrypt = if is_certified { Encrypt::Always } else { Encrypt::ByPolicy };
     // The port for clients may show a certificate that members do not trust.
-    let peer = book.peer_of_client(address).filter(|_| book.guard().uses_tls());
+    let peer = book.peer_of_client(address).filter(|_| is_certified);
     let address = peer.unwrap_or_else(|| address.to_owned());
     request.headers_mut().insert(RELAYED, HeaderValue::from_static("local"));
-    let answer = async { connect_to(&address, &book).await?.oneshot(request).await }.await;
+    let answer = async { connect_to(&address, &book, encrypt).await?.oneshot(request).await }.await;
     Ok(answer.unwrap_or_else(|error| Status::unavailable(with_causes(&error)).into_http()))
 }

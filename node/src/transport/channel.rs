@@ -67,8 +67,12 @@ pub(super) fn connect_later(address: &str, node: NodeId, book: &AddressBook) -> 
 }
 
 /// Connects to whichever node is at `address`, a host:port.
-pub(crate) async fn connect_to(address: &str, book: &AddressBook) -> Result<Channel, Error> {
-    endpoint(address)?.connect_with_connector(connector(address, None, book, Encrypt::ByPolicy)).await
+pub(crate) async fn connect_to(
+    address: &str,
+    book: &AddressBook,
+    encrypt: Encrypt,
+) -> Result<Channel, Error> {
+    endpoint(address)?.connect_with_connector(connector(address, None, book, encrypt)).await
 }
 
 /// Describes an error with its causes. By itself, that of a connection only says "transport error".

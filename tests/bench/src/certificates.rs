@@ -20,6 +20,8 @@ pub struct Certificates {
     members: Vec<Folder>,
     /// What all connections of clients use.
     pub client: Arc<Client>,
+    /// What administrative calls use.
+    pub administrator: Arc<Client>,
 }
 
 impl Certificates {
@@ -35,9 +37,12 @@ impl Certificates {
         let members = (1..=servers as u64)
             .map(|node| issue(Purpose::Member { node, names: vec!["127.0.0.1".to_owned()] }));
         let members = members.collect::<Result<_, _>>()?;
-        let Folder { authority, certificate, key, .. } = issue(Purpose::Client)?;
-        let client = trusting(&authority, Some((&certificate, &key)))?;
-        Ok(Self { folder, members, client })
+        let holder = |purpose| {
+            let Folder { authority, certificate, key, .. } = issue(purpose)?;
+            trusting(&authority, Some((&certificate, &key)))
+        };
+        let (client, administrator) = (holder(Purpose::Client)?, holder(Purpose::Administrator)?);
+        Ok(Self { folder, members, client, administrator })
     }
 
     /// Returns the files of a server, counted from 0.

@@ -32,7 +32,7 @@ fn mistakes_are_named() {
 #[test]
 fn a_policy_that_its_author_could_not_take_back_is_recognised() {
     assert!(locks_out(&Policy { tls: TlsMode::Required.into(), ..Policy::default() }, &Caller::Anonymous));
-    assert!(!locks_out(&Policy::default(), &Caller::Anonymous));
+    assert!(locks_out(&Policy::default(), &Caller::Anonymous));
     assert!(locks_out(&enforced(Vec::new()), &app()));
     assert!(!locks_out(&enforced(vec![grant(APP, Verb::Admin, [""])]), &app()));
     assert!(!locks_out(&enforced(Vec::new()), &Caller::Operator));

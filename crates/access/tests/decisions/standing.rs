@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use access::{Audience, CONFIRMED_FOR, Caller, Gate, Origin, Port, Presets, Refusal, Roster};
-use proto::admin::v1::{MemberTls, Policy};
+use proto::admin::v1::{AccessMode, MemberTls, Policy, TlsMode, Verb};
 
-use crate::{START, app, enforced, gate};
+use crate::{APP, START, app, enforced, gate, grant};
 
 fn admit(gate: &Gate, caller: &Caller, audience: Audience, now: Duration) -> Result<(), Refusal> {
     gate.admit(&Origin::Secure(caller.clone()), caller, audience, now).map(drop)
@@ -63,4 +63,32 @@ fn a_member_that_starts_without_its_certificate_stays_closed() {
     let mut gate = gate(1, enforced(Vec::new()), MemberTls::Only);
     gate.standing = access::Standing { started_closed: true, ..Default::default() };
     assert!(!gate.accepts_plain(Port::Peer) && !gate.knows_rules(START));
+}
+
+#[test]
+pub(crate) fn no_stranger_administers_in_any_mode() {
+    let stranger = Caller::named("serviceaccount:other/default").unwrap();
+    for tls in [TlsMode::Unspecified, TlsMode::Off, TlsMode::Permissive, TlsMode::Required] {
+        for access in [AccessMode::Unspecified, AccessMode::Open, AccessMode::Report, AccessMode::Enforced] {
+            for stage in [MemberTls::Unused, MemberTls::Used, MemberTls::Only] {
+                let grants = vec![grant(APP, Verb::Admin, [""])];
+                let gate = gate(
+                    1,
+                    Policy { tls: tls.into(), access: access.into(), grants, ..Policy::default() },
+                    stage,
+                );
+                let administers =
+                    |caller: &Caller| admit(&gate, caller, Audience::Administrators, START).is_ok();
+                let callers =
+                    [Caller::Anonymous, stranger.clone(), Caller::Member(2), app(), Caller::Operator];
+                assert_eq!(
+                    callers.each_ref().map(administers),
+                    [false, false, false, true, true],
+                    "{gate:?}"
+                );
+                let plain = Origin::Plain(Port::Peer);
+                assert!(gate.admit(&plain, &Caller::Anonymous, Audience::Administrators, START).is_err());
+            }
+        }
+    }
 }

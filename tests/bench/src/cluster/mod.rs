@@ -152,7 +152,7 @@ impl Cluster {
 
     async fn bootstrap(mut self) -> Result<Self, BenchError> {
         if self.system == System::Ours {
-            ours::bootstrap(&self.peers()).await?;
+            ours::bootstrap(&self.peers(), self.administrator()).await?;
         }
         self.settled().await?;
         Ok(self)
@@ -226,6 +226,10 @@ impl Cluster {
         self.setup.tls.as_ref().map(|certificates| &certificates.client)
     }
 
+    fn administrator(&self) -> Option<&Arc<tls::Client>> {
+        self.setup.tls.as_ref().map(|certificates| &certificates.administrator)
+    }
+
     /// Returns the process id of every server.
     #[must_use]
     pub fn pids(&self) -> Vec<u32> {
@@ -265,7 +269,7 @@ impl Cluster {
         let plan = plans.into_iter().next().ok_or_else(|| BenchError::Unable("no free ports".to_owned()))?;
         let mut server = Server::start(plan)?;
         let start = Instant::now();
-        while ours::status(&server.plan.peer).await.is_none() {
+        while ours::status(&server.plan.peer, self.administrator()).await.is_none() {
             server.alive()?;
             if start.elapsed() > START {
                 return Err(too_slow("the additional node did not start", START, ""));
@@ -281,7 +285,7 @@ impl Cluster {
     /// Fails if the leader refuses the change.
     pub async fn add_learner(&mut self, node: &Server) -> Result<u64, BenchError> {
         let leader = self.settled().await?;
-        ours::add_learner(&self.servers[leader].plan.peer, &node.plan.peer).await
+        ours::add_learner(&self.servers[leader].plan.peer, &node.plan.peer, self.administrator()).await
     }
 
     /// Adds a new server, which is empty, as a learner. Returns it, and when the call that adds it began.
@@ -310,7 +314,7 @@ impl Cluster {
     /// Returns whether the leading kv-node reports the learner `node` as caught up.
     pub async fn caught_up(&self, node: u64) -> bool {
         for server in &self.servers {
-            if ours::caught_up(&server.plan.peer, node).await {
+            if ours::caught_up(&server.plan.peer, node, self.administrator()).await {
                 return true;
             }
         }
@@ -353,7 +357,7 @@ impl Cluster {
         let asked = self.servers.iter().map(|server| async {
             match self.system {
                 System::Etcd => etcd::status(&server.plan.client, self.client_tls()).await,
-                System::Ours => ours::status(&server.plan.peer).await,
+                System::Ours => ours::status(&server.plan.peer, self.administrator()).await,
             }
         });
         futures_util::future::join_all(asked).await

@@ -1,6 +1,7 @@
 //! A cluster of KvCluster nodes.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Instant;
 
 use proto::admin::v1::admin_client::AdminClient;
@@ -72,8 +73,11 @@ pub(super) fn plans(setup: &Setup, folder: &Path, ports: &[u16], first: usize) -
         .collect()
 }
 
-fn admin(address: &str) -> Result<AdminClient<Channel>, BenchError> {
-    Ok(AdminClient::new(channel(address, None)?))
+/// The certificate of an administrator, if the nodes have certificates.
+type Tls<'a> = Option<&'a Arc<tls::Client>>;
+
+fn admin(address: &str, tls: Tls<'_>) -> Result<AdminClient<Channel>, BenchError> {
+    Ok(AdminClient::new(channel(address, tls)?))
 }
 
 fn failed(what: &str) -> impl FnOnce(tonic::Status) -> BenchError {
@@ -82,31 +86,34 @@ fn failed(what: &str) -> impl FnOnce(tonic::Status) -> BenchError {
 }
 
 /// Returns the full status of the node with the peer address `peer`, or `None` if it does not answer.
-pub(super) async fn node_status(peer: &str) -> Option<NodeStatusResponse> {
-    Some(admin(peer).ok()?.node_status(NodeStatusRequest {}).await.ok()?.into_inner())
+pub(super) async fn node_status(peer: &str, tls: Tls<'_>) -> Option<NodeStatusResponse> {
+    Some(admin(peer, tls).ok()?.node_status(NodeStatusRequest {}).await.ok()?.into_inner())
 }
 
 /// Returns the status of the node with the peer address `peer`, or `None` if it does not answer.
-pub(super) async fn status(peer: &str) -> Option<Status> {
-    let reply = node_status(peer).await?;
+pub(super) async fn status(peer: &str, tls: Tls<'_>) -> Option<Status> {
+    let reply = node_status(peer, tls).await?;
     // Members with certificates change over to TLS shortly after they have started.
     let changes =
-        reply.security.is_some_and(|of| of.certified_node > 0 && of.member_tls() == MemberTls::Unused);
+        reply.security.is_some_and(|of| of.certified_node > 0 && of.member_tls() != MemberTls::Only);
     Some(Status { node: reply.node, leader: reply.leader, term: reply.term, ready: reply.ready && !changes })
 }
 
 /// Bootstraps a cluster from the empty nodes with the peer addresses `peers`.
-pub(super) async fn bootstrap(peers: &[String]) -> Result<(), BenchError> {
+pub(super) async fn bootstrap(peers: &[String], tls: Tls<'_>) -> Result<(), BenchError> {
     let mut voters = Vec::new();
     for (node, peer) in (1..).zip(peers) {
-        let reply =
-            admin(peer)?.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
+        let reply = admin(peer, tls)?
+            .node_status(NodeStatusRequest {})
+            .await
+            .map_err(failed("NodeStatus"))?
+            .into_inner();
         voters.push(FirstVoter { node, disk_id: reply.disk_id, peer_address: peer.clone() });
     }
     let request = BootstrapRequest { cluster_id: format!("{:032x}", rand::random::<u128>()), voters };
     for peer in peers {
         // A node that the leader has reached first refuses until it has learnt the first voters.
-        let mut node = admin(peer)?;
+        let mut node = admin(peer, tls)?;
         once_available(async || node.bootstrap(request.clone()).await).await.map_err(failed("Bootstrap"))?;
     }
     Ok(())
@@ -125,10 +132,10 @@ async fn once_available<T>(mut call: impl AsyncFnMut() -> tonic::Result<T>) -> t
 }
 
 /// Adds the empty node `peer` to the cluster of `leader` as a learner. Returns its id. Both are peer addresses.
-pub(super) async fn add_learner(leader: &str, peer: &str) -> Result<u64, BenchError> {
+pub(super) async fn add_learner(leader: &str, peer: &str, tls: Tls<'_>) -> Result<u64, BenchError> {
     let fresh =
-        admin(peer)?.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
-    let mut leader = admin(leader)?;
+        admin(peer, tls)?.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
+    let mut leader = admin(leader, tls)?;
     let planned_on = leader
         .node_status(NodeStatusRequest {})
         .await
@@ -153,8 +160,8 @@ pub(super) async fn add_learner(leader: &str, peer: &str) -> Result<u64, BenchEr
 }
 
 /// Tells the node at the peer address `leader` that the member `node` is gone for good.
-pub(super) async fn remove_gone(leader: &str, node: u64) -> Result<(), BenchError> {
-    let mut leader = admin(leader)?;
+pub(super) async fn remove_gone(leader: &str, node: u64, tls: Tls<'_>) -> Result<(), BenchError> {
+    let mut leader = admin(leader, tls)?;
     let status = leader.node_status(NodeStatusRequest {}).await.map_err(failed("NodeStatus"))?.into_inner();
     let changes = vec![Change { kind: Some(Kind::Remove(node)) }];
     let request = ChangeMembersRequest {
@@ -171,8 +178,8 @@ pub(super) async fn remove_gone(leader: &str, node: u64) -> Result<(), BenchErro
 }
 
 /// Returns whether the node at the peer address `leader` leads and reports the learner `node` as caught up.
-pub(super) async fn caught_up(leader: &str, node: u64) -> bool {
-    node_status(leader).await.is_some_and(|status| {
+pub(super) async fn caught_up(leader: &str, node: u64, tls: Tls<'_>) -> bool {
+    node_status(leader, tls).await.is_some_and(|status| {
         status.state() == NodeState::Leader
             && status.members.iter().any(|member| {
                 member.node == node

@@ -45,7 +45,7 @@ impl Cluster {
     pub async fn lose(&mut self, lost: usize, leader: usize) -> Result<(), BenchError> {
         let leader = self.servers[leader].plan.peer.clone();
         self.servers.remove(lost).kill().await;
-        ours::remove_gone(&leader, lost as u64 + 1).await
+        ours::remove_gone(&leader, lost as u64 + 1, self.administrator()).await
     }
 
     async fn until_planned(
@@ -55,7 +55,9 @@ impl Cluster {
     ) -> Result<Placement, BenchError> {
         let (start, mut leader, mut last) = (Instant::now(), 0, None);
         while start.elapsed() < MOVES {
-            match ours::node_status(&self.servers[leader].plan.peer).await.and_then(|status| status.placement)
+            match ours::node_status(&self.servers[leader].plan.peer, self.administrator())
+                .await
+                .and_then(|status| status.placement)
             {
                 Some(plan) if holds(&plan) => return Ok(plan),
                 Some(plan) => last = Some(plan),

@@ -33,8 +33,10 @@ impl Ranges {
     /// # Errors
     /// Fails if an address is invalid.
     pub fn of(cluster: &Cluster) -> Result<Self, BenchError> {
-        let clients =
-            cluster.servers.iter().map(|server| channel(&server.plan.peer, None).map(RangesClient::new));
+        let clients = cluster
+            .servers
+            .iter()
+            .map(|server| channel(&server.plan.peer, cluster.administrator()).map(RangesClient::new));
         clients.collect::<Result<_, _>>().map(Ranges)
     }
 

@@ -55,7 +55,9 @@ impl Cluster {
     pub async fn follows_rules(&mut self) -> Result<(), BenchError> {
         let (start, peers) = (Instant::now(), self.peers());
         loop {
-            let statuses = join_all(peers.iter().take(VOTERS).map(|peer| ours::node_status(peer))).await;
+            let statuses =
+                join_all(peers.iter().take(VOTERS).map(|peer| ours::node_status(peer, self.administrator())))
+                    .await;
             if statuses.iter().flatten().any(meets_rules) {
                 return Ok(());
             }
@@ -70,7 +72,7 @@ impl Cluster {
 
     async fn form(&mut self) -> Result<(), BenchError> {
         let learners = self.servers.split_off(VOTERS);
-        ours::bootstrap(&self.peers()).await?;
+        ours::bootstrap(&self.peers(), self.administrator()).await?;
         for learner in &learners {
             self.add_learner(learner).await?;
         }

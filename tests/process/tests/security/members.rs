@@ -4,11 +4,12 @@ use std::fs;
 
 use prost::Message;
 use proto::admin::v1::admin_client::AdminClient;
-use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, TlsMode, Verb};
+use proto::admin::v1::{AccessMode, NodeStatusRequest, Policy, ReserveMemberRequest, TlsMode, Verb};
 use proto::peer::v1::{FetchRequest, ForwardRequest, Hello, RaftFrame};
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::consistency::Level;
+use proto::v1::kv_client::KvClient;
 use proto::v1::{BatchItem, BatchResponse, Consistency, EtcdCommand, GetRequest, PutRequest};
 use rustix::process::Signal;
 use testing::{NodeProcess, Options, wait_until};
@@ -16,10 +17,42 @@ use tonic::Code;
 use tonic::metadata::MetadataMap;
 
 use crate::security::methods::call;
-use crate::security::site::{HOUR, Site, channel, get, member};
+use crate::security::site::{HOUR, Site, after, channel, get, member};
 
 async fn accepts_plain(node: &NodeProcess) -> bool {
     AdminClient::new(channel(node.peer_address(), None)).node_status(NodeStatusRequest {}).await.is_ok()
+}
+
+#[tokio::test]
+async fn a_cluster_that_is_open_to_clients_lets_no_stranger_administer_or_pose_as_a_member() {
+    let site = Site::start(1, &[]).await;
+    let node = site.cluster.node(1);
+    wait_until("the port of members is closed", async || (!accepts_plain(node).await).then_some(())).await;
+    for tls in [TlsMode::Permissive, TlsMode::Off] {
+        site.apply(site.policy(tls, AccessMode::Open)).await;
+        KvClient::new(channel(node.client_address(), None)).get(get("any")).await.unwrap();
+        assert_eq!(accepts_plain(node).await, tls == TlsMode::Off);
+        let reserve = async |tls, token: Option<String>| {
+            let mut request = tonic::Request::new(ReserveMemberRequest::default());
+            if let Some(token) = token {
+                request.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
+            }
+            AdminClient::new(channel(node.peer_address(), tls))
+                .reserve_member(request)
+                .await
+                .unwrap_err()
+                .code()
+        };
+        let nameless = site.tls();
+        assert_eq!(reserve(Some(&nameless), None).await, Code::PermissionDenied);
+        assert_eq!(
+            reserve(Some(&nameless), Some(site.issuer.token(after(600), &[]))).await,
+            Code::PermissionDenied
+        );
+        if tls == TlsMode::Off {
+            assert_eq!(reserve(None, None).await, Code::PermissionDenied);
+        }
+    }
 }
 
 #[tokio::test]
