@@ -85,11 +85,12 @@ fn settings(command: Command, wanted: impl Fn(&str) -> bool) -> Command {
         .help("YAML file with settings; environment variables and flags take precedence");
     let flags = SETTINGS.iter().zip(&*FLAGS).filter(|(setting, _)| wanted(setting.name));
     let flags = flags.map(|(setting, flag)| {
-        Arg::new(setting.name)
+        let flag = Arg::new(setting.name)
             .long(flag.as_str())
             .value_name("VALUE")
             .help(setting.about.trim())
-            .hide_possible_values(true)
+            .hide_possible_values(true);
+        if setting.is_switch() { flag.num_args(0..=1).default_missing_value("true") } else { flag }
     });
     command.arg(config).args(flags)
 }

@@ -85,6 +85,7 @@ impl Effective {
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         self.check_addresses()?;
         self.check_tls()?;
+        self.check_exposure()?;
         self.check_limits()?;
         self.check_times()?;
         let Config { memory_bytes, store_threads, log_level, .. } = &self.config;
@@ -153,6 +154,28 @@ impl Effective {
                 self.wrong("tls_cert_file", needed)
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Without a member's certificate, a node cannot tell its callers apart. Health checks and metrics reveal no data.
+    fn check_exposure(&self) -> Result<(), ConfigError> {
+        let config = &self.config;
+        if config.allow_insecure || config.tls_folder().is_some() {
+            return Ok(());
+        }
+        let listeners = [
+            ("client_listen", Some(config.client_listen)),
+            ("peer_listen", Some(config.peer_listen)),
+            ("etcd_listen", config.etcd_listen),
+        ];
+        let is_exposed = |address: SocketAddr| !address.ip().to_canonical().is_loopback();
+        match listeners.into_iter().find(|(_, address)| address.is_some_and(is_exposed)) {
+            Some((name, _)) => self.wrong(
+                name,
+                "anybody who reaches this address could read, change and administer everything: set tls_dir to a \
+                 folder from `kvctl certs --member`, or set allow_insecure if you trust the whole network",
+            ),
+            None => Ok(()),
         }
     }
 

@@ -20,6 +20,14 @@ pub struct Setting {
     pub kind: &'static str,
 }
 
+impl Setting {
+    /// Returns whether its flag may stand without a value.
+    #[must_use]
+    pub fn is_switch(&self) -> bool {
+        self.kind == bool::KIND
+    }
+}
+
 macro_rules! settings {
     ($($(#[doc = $about:literal])+ $name:ident: $kind:ty = $default:expr;)+) => {
         /// The configuration of a node.
@@ -83,9 +91,9 @@ fn loopback(port: u16) -> SocketAddr {
 settings! {
     /// Data folder of this node.
     data_dir: PathBuf = "kv-node-data".into();
-    /// Address to listen on for clients. Without TLS, use trusted networks only.
+    /// Address to listen on for clients.
     client_listen: SocketAddr = loopback(7400);
-    /// Address to listen on for other nodes and administrators. Without TLS, use trusted networks only.
+    /// Address to listen on for other nodes and administrators.
     peer_listen: SocketAddr = loopback(7401);
     /// Address to listen on for health checks and metrics, over HTTP.
     http_listen: SocketAddr = loopback(7402);
@@ -122,6 +130,9 @@ settings! {
     /// Whether the cluster's policy decides about connections without TLS (permissive), or every port with a
     /// certificate refuses them (required).
     tls_mode: TlsMode = TlsMode::Permissive;
+    /// Lets a node without `tls_dir` listen beyond loopback. Anybody who reaches it can then read, change and
+    /// administer everything.
+    allow_insecure: bool = false;
 
     /// How linearizable reads are confirmed: by leases, which rely on monotonic clocks within the drift margin, or by
     /// a round of heartbeats.

@@ -124,6 +124,7 @@ plain! {
     u32: "number", "a whole number, with digits only";
     u64: "number", "a whole number, with digits only";
     usize: "number", "a whole number, with digits only";
+    bool: "true or false", "true or false";
     SocketAddr: "IP:port", "an IP address and a port, as in 0.0.0.0:7400 or [::]:7400";
 }
 

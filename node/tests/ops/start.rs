@@ -56,6 +56,17 @@ fn config_print_shows_the_values_and_where_they_come_from() {
     assert!(text.contains("heartbeat: \"50ms\" # from the environment, KV_NODE_HEARTBEAT"), "{text}");
 }
 
+#[test]
+fn listening_beyond_loopback_needs_credentials_or_a_setting() {
+    let code = |flags: &[&str]| {
+        let mut command = Command::new(kv_node());
+        command.args(["config", "print", "--client-listen=0.0.0.0:7400", "--client-advertise=a:7400"]);
+        command.args(flags).output().unwrap().status.code().unwrap()
+    };
+    let flags = [&[][..], &["--allow-insecure=false"], &["--allow-insecure"], &["--tls-dir=tls"]];
+    assert_eq!(flags.map(code), [64, 64, 0, 0]);
+}
+
 #[tokio::test]
 async fn an_empty_node_is_live_and_a_cluster_of_one_is_ready() {
     let folder = tempfile::tempdir().unwrap();
