@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use node::command::command_line::{self, Invocation, Refused};
 use node::command::{dev, run};
 use node::config::reference;
-use node::process::{Termination, start_log};
+use node::process::{Termination, create_private_files, start_log};
 
 /// Requests are allocated on one thread and freed on another, which is slow with the allocator of the C library. This
 /// one also replaces `malloc` and `new`, for RocksDB.
@@ -15,6 +15,7 @@ use node::process::{Termination, start_log};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    create_private_files();
     let environment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     match command_line::read(std::env::args_os(), environment) {

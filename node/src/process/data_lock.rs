@@ -12,6 +12,7 @@ use store::replica::ExitCode;
 use tokio::time::{sleep, timeout};
 
 use super::Termination;
+use super::privacy::make_private;
 
 /// Interval between attempts. Blocking until the lock is free would take a thread that cannot be stopped.
 const AGAIN: Duration = Duration::from_millis(100);
@@ -31,6 +32,9 @@ pub(crate) async fn lock(data_dir: &Path, patience: Duration) -> Result<File, Te
     let unusable =
         |error: io::Error| refused(format!("{error}; choose a folder that this user can write to"));
     fs::create_dir_all(data_dir).map_err(unusable)?;
+    if let Err(error) = make_private(data_dir) {
+        tracing::warn!(data = %data_dir.display(), %error, "other users may look into the data folder");
+    }
     // Not truncated: it contains the name of the process that has the lock.
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);

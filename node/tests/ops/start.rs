@@ -1,7 +1,9 @@
 //! The startup and the shutdown of nodes.
 
+use std::fs::{self, Permissions};
 use std::net::TcpStream;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use proto::admin::v1::NodeState;
@@ -23,7 +25,7 @@ fn a_wrong_configuration_exits_with_64_and_a_reason() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let file = folder.path().join("config.yaml");
-    std::fs::write(&file, "hearbeat: 1s\n").unwrap();
+    fs::write(&file, "hearbeat: 1s\n").unwrap();
     let ended = Command::new(kv_node())
         .args(["run".as_ref(), "--config".as_ref(), file.as_os_str()])
         .args(["--termination-log".as_ref(), log.as_os_str()])
@@ -31,7 +33,7 @@ fn a_wrong_configuration_exits_with_64_and_a_reason() {
         .unwrap();
     assert_eq!(ended.status.code(), Some(64));
     assert!(String::from_utf8(ended.stderr).unwrap().contains("there is no setting \"hearbeat\""));
-    let reason = json(&std::fs::read_to_string(log).unwrap());
+    let reason = json(&fs::read_to_string(log).unwrap());
     assert_eq!((reason["reason"].as_str(), reason["exit_code"].as_u64()), (Some("configuration"), Some(64)));
 }
 
@@ -108,6 +110,26 @@ async fn a_stopped_node_restarts_with_the_same_identity() {
 }
 
 #[tokio::test]
+async fn only_its_owner_can_read_the_data() {
+    fn shared(path: &Path) -> Vec<PathBuf> {
+        let within =
+            fs::read_dir(path).into_iter().flatten().flat_map(|entry| shared(&entry.unwrap().path()));
+        let is_shared = path.metadata().unwrap().mode() & 0o077 != 0;
+        within.chain(is_shared.then(|| path.to_owned())).collect()
+    }
+    let mut cluster = Cluster::start(1, Options::default()).await;
+    let node = cluster.node_mut(1);
+    node.stop().await;
+    assert_eq!(shared(&node.data()), [] as [PathBuf; 0]);
+    // As an earlier version has left it.
+    fs::set_permissions(node.data(), Permissions::from_mode(0o755)).unwrap();
+    node.start();
+    wait_until("the node serves", async || node.status().await.filter(|status| status.ready)).await;
+    node.stop().await;
+    assert_eq!(shared(&node.data()), [] as [PathBuf; 0]);
+}
+
+#[tokio::test]
 async fn an_interrupt_stops_the_node() {
     let mut cluster = Cluster::start(1, Options::default()).await;
     let node = cluster.node_mut(1);
@@ -159,10 +181,10 @@ fn a_path_with_a_tilde_is_used_as_it_is_if_it_exists() {
         let mut node = Command::new(kv_node());
         node.current_dir(&folder).args(["run", "--data-dir=~/kv", "--heartbeat=0s", "--termination-log=log"]);
         assert_eq!(node.output().unwrap().status.code(), Some(64));
-        std::fs::read_to_string(folder.path().join("log")).unwrap()
+        fs::read_to_string(folder.path().join("log")).unwrap()
     };
     assert!(refusal().contains("only a shell expands ~"), "{}", refusal());
-    std::fs::create_dir_all(folder.path().join("~/kv")).unwrap();
+    fs::create_dir_all(folder.path().join("~/kv")).unwrap();
     assert!(refusal().contains("heartbeat"), "{}", refusal());
 }
 
@@ -171,14 +193,14 @@ async fn the_thread_that_repairs_wait_for_has_the_normal_priority() {
     let cluster = Cluster::start(1, Options::default()).await;
     let process = format!("/proc/{}", cluster.node(1).id());
     let read = |folder: &Path| -> Option<(String, i32)> {
-        let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
+        let stat = fs::read_to_string(folder.join("stat")).ok()?;
         let (name, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
         // The nice value is field 19 in proc(5), and these begin with field 3.
         Some((name.to_owned(), fields.split(' ').nth(16)?.parse().ok()?))
     };
     let (_, normal) = read(process.as_ref()).unwrap();
     let threads = wait_until("a thread has lowered its priority", async || {
-        let folders = std::fs::read_dir(format!("{process}/task")).unwrap().flatten();
+        let folders = fs::read_dir(format!("{process}/task")).unwrap().flatten();
         let threads: Vec<_> = folders.filter_map(|folder| read(&folder.path())).collect();
         threads.iter().any(|(_, nice)| *nice == (normal + 10).min(19)).then_some(threads)
     })
