@@ -2,6 +2,7 @@
 
 mod load;
 pub mod nodes;
+mod policy;
 mod prefix;
 
 use std::process::ExitCode;
@@ -41,9 +42,8 @@ pub struct RestoreArgs {
     /// Leave out a layer that is damaged. In place of a base, the one before it and its changes are used
     #[arg(long, value_name = "ID", value_parser = values::id)]
     without: Vec<String>,
-    /// Restore the policy too, with its grants and administrators
-    #[arg(long)]
-    with_policy: bool,
+    #[command(flatten)]
+    policy: policy::PolicyArgs,
     /// Open the clock above this timestamp, such as the highest fencing token that other systems have seen
     #[arg(long, value_name = "TIMESTAMP")]
     clock_above: Option<u64>,
@@ -51,7 +51,7 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "IDS")]
     nodes: Vec<String>,
     /// Restore only the keys with this prefix, into a cluster that runs
-    #[arg(long, conflicts_with_all = ["with_policy", "clock_above", "nodes"], allow_negative_numbers = true)]
+    #[arg(long, conflicts_with_all = ["clock_above", "nodes"], allow_negative_numbers = true)]
     pub prefix: Option<String>,
     /// Give them this prefix instead. No key may have it yet
     #[arg(long = "as", value_name = "PREFIX", requires = "prefix", allow_negative_numbers = true)]

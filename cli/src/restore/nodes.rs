@@ -7,12 +7,11 @@ use founding::Keys;
 use founding::plan::{self, is_recovery};
 use founding::restore::Source;
 use indicatif::{HumanBytes, ProgressBar};
-use prost::Message;
-use proto::admin::v1::{self as pb, FoundingPlan, KeySpan, NodeState, Origin, PlannedRange, StoredPolicy};
+use proto::admin::v1::{self as pb, FoundingPlan, KeySpan, NodeState, Origin, PlannedRange};
 use proto::backup::v1::File;
 
 use super::load::load;
-use super::{RestoreArgs, state};
+use super::{RestoreArgs, policy, state};
 use crate::admin::bootstrap::peer_address;
 use crate::args::Connection;
 use crate::channel::Dialer;
@@ -54,11 +53,11 @@ pub(super) async fn restore(
         stored.as_ref().map_or_else(|| check_empty(&nodes), |_| Ok(()))?;
         return Err(another());
     }
+    let policy = args.policy.choose(storage, &catalog, &chain).await?;
     let mut founders = match stored {
         Some(plan) => {
             let ids = values::node_ids(&args.nodes)?;
-            let wants_policy = args.with_policy && chain.last().policy.is_some();
-            if wants_policy == plan.policy.is_empty()
+            if !policy::is_planned(policy.as_ref(), &plan)
                 || plan.etcd_revision == 0 && chain.etcd_revision() > 0
                 || ids.iter().any(|id| plan.founders.iter().all(|of| of.node != *id))
             {
@@ -78,7 +77,7 @@ pub(super) async fn restore(
             let uses_etcd = of_cluster.clone().any(|layer| layer.etcd_revision.is_some());
             let etcd_revision = revisions.max().filter(|_| uses_etcd).unwrap_or(0);
             let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
-            let policy = if args.with_policy { policy(&chain, &nodes)? } else { Bytes::new() };
+            let policy = policy::stored(policy, &nodes)?;
             let source =
                 Source { highest_timestamp, etcd_revision, policy, ..source(&chain, &KeySpan::default()) };
             let plan = founding::restore::plan(&beginning, source, members(&nodes, &args.nodes)?);
@@ -100,8 +99,8 @@ pub(super) async fn restore(
             Time::of(chain.etcd_timestamp())
         ));
     }
-    if founders.plan.policy.is_empty() && chain.last().policy.is_some() {
-        tell("the policy of the backup was not restored: set one with `kvctl access`");
+    if let Some(advice) = args.policy.advice(&founders.plan, &chain) {
+        tell(advice);
     }
     if founders.plan.layout.as_ref().is_some_and(|layout| !layout.rules.is_empty()) {
         tell(
@@ -260,26 +259,6 @@ fn source(chain: &Chain, keys: &KeySpan) -> Source {
         layout,
         policy: Bytes::new(),
     }
-}
-
-/// Returns the policy of a chain as a cluster stores it, already in effect.
-fn policy(chain: &Chain, nodes: &[Founder]) -> Result<Bytes, Failure> {
-    let Some(policy) = chain.last().policy.clone() else { return Ok(Bytes::new()) };
-    access::check_policy(&policy)
-        .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
-    let uncertified =
-        nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0));
-    let member_tls = match uncertified {
-        None => access::stage::wanted(&policy),
-        Some(node) if access::stage::is_closed(&policy) => {
-            return Err(Failure::Refused(format!(
-                "the policy needs TLS, but {} has no member certificate",
-                node.endpoint
-            )));
-        }
-        Some(_) => pb::MemberTls::Unused,
-    };
-    Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
 }
 
 fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain) -> Result<(), Failure> {

@@ -121,7 +121,7 @@ async fn a_prefix_is_restored_into_a_cluster_that_runs() {
 }
 
 #[tokio::test]
-async fn the_policy_is_only_restored_on_request() {
+async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     let folder = Folder::new();
     let options = || Options { authority: Some(folder.path("").into()), ..Options::default() };
     let (cluster, place) = (Cluster::start(1, options()).await, &folder.path("place"));
@@ -132,20 +132,36 @@ async fn the_policy_is_only_restored_on_request() {
         ["--tls-ca-file", &folder.path("ca.crt"), "--tls-cert-file", &certificate, "--tls-key-file", &key];
     let run = |of: &Cluster, arguments: &[&str]| kvctl(&of.nodes, &[&flags, arguments].concat());
     run(&cluster, &["put", "k", "v"]).success();
-    kvctl_with(
-        &cluster.nodes,
-        &[&flags[..], &["access", "apply", "-"]].concat(),
-        b"{access: enforced, tls: required}",
-    )
-    .success();
+    let while_open =
+        run(&cluster, &["backup", place, "-o", "json"]).summary()["layer"].as_str().unwrap().to_owned();
+    let policy = "{access: enforced, tls: required, grants: [{name: all, subjects: [anonymous], prefixes: [''], verbs: [read]}]}";
+    kvctl_with(&cluster.nodes, &[&flags[..], &["access", "apply", "-"]].concat(), policy.as_bytes())
+        .success();
     run(&cluster, &["backup", place]).success();
 
-    let (open, enforced) = (Cluster::empty(1, options()).await, Cluster::empty(3, options()).await);
-    assert!(run(&open, &["restore", place]).errors.contains("the policy of the backup was not restored"));
-    assert_eq!(kvctl(&open.nodes, &["get", "k"]).success(), "v");
-    run(&enforced, &["restore", place, "--with-policy"]).success();
-    assert_eq!(run(&enforced, &["get", "k"]).success(), "v");
-    assert_ne!(kvctl(&enforced.nodes, &["get", "k", "--timeout", "1s"]).code, 0);
+    let reads = |of: &Cluster, flags: &[&str]| {
+        kvctl(&of.nodes, &[flags, &["get", "k", "--timeout", "2s"]].concat()).code == 0
+    };
+    // Whether callers without a certificate can read: without TLS, and with it.
+    for (choice, expected) in [
+        (&[][..], [false, false]),
+        (&["--layer", &while_open], [false, false]),
+        (&["--with-policy"], [false, true]),
+        (&["--open"], [true, true]),
+    ] {
+        let restored = Cluster::empty(1, options()).await;
+        run(&restored, &[&["restore", place], choice].concat()).success();
+        assert_eq!(run(&restored, &["get", "k"]).success(), "v");
+        assert_eq!([reads(&restored, &[]), reads(&restored, &flags[..2])], expected, "{choice:?}");
+    }
+
+    let uncertified = Cluster::empty(1, Options::default()).await;
+    kvctl(&uncertified.nodes, &["restore", place]).fails(6, "--open");
+    let opened = kvctl(&uncertified.nodes, &["restore", place, "--open"]);
+    assert!(
+        opened.code == 0 && opened.errors.contains("the policy of the backup was not restored"),
+        "{opened:?}"
+    );
 }
 
 /// These were written when format 1 was new. They must never be replaced.

@@ -171,7 +171,10 @@ impl Storage {
     }
 
     /// Returns the manifest of a layer in a catalog.
-    pub(crate) async fn manifest_of(&self, layer: &Layer) -> Result<Manifest, Error> {
+    ///
+    /// # Errors
+    /// The manifest is damaged or gone, or the storage has failed.
+    pub async fn manifest_of(&self, layer: &Layer) -> Result<Manifest, Error> {
         let folder = layer.folder();
         let missing = || self.flawed(&folder.object(MANIFEST), Flaw::Missing);
         let manifest =

@@ -1,0 +1,100 @@
+//! Decides which policy a restored cluster begins with.
+
+use access::stage;
+use backup::storage::Storage;
+use backup::{Catalog, Chain};
+use bytes::Bytes;
+use clap::Args as ClapArgs;
+use prost::Message;
+use proto::admin::v1::{AccessMode, FoundingPlan, MemberTls, Policy, StoredPolicy, TlsMode};
+
+use crate::failure::Failure;
+use crate::founders::Founder;
+
+#[derive(ClapArgs, Debug)]
+pub struct PolicyArgs {
+    /// Restore the whole policy, with its grants. By default, a closed cluster comes back closed, but without grants
+    #[arg(long, conflicts_with = "prefix")]
+    with_policy: bool,
+    /// Restore no policy, so that every client may read and write even if the cluster was closed
+    #[arg(long, conflicts_with_all = ["prefix", "with_policy"])]
+    open: bool,
+}
+
+impl PolicyArgs {
+    /// Returns the policy for the state of a chain, or `None` for that of a new cluster.
+    pub async fn choose(
+        &self,
+        storage: &Storage,
+        catalog: &Catalog,
+        chain: &Chain,
+    ) -> Result<Option<Policy>, Failure> {
+        let then = chain.last().policy.clone();
+        if self.open || self.with_policy {
+            return Ok(then.filter(|_| self.with_policy));
+        }
+        // Data from before a cluster was closed is as secret as the rest.
+        let layers = catalog.layers.iter().filter(|layer| layer.cluster_id == chain.base.cluster_id);
+        let latest = match layers.max_by_key(|layer| layer.timestamp) {
+            Some(layer) if layer.timestamp > chain.last().timestamp => {
+                storage.manifest_of(layer).await?.policy
+            }
+            _ => None,
+        };
+        Ok(closed_modes(&Vec::from_iter(then.into_iter().chain(latest))))
+    }
+
+    /// Says what is left to do about the policy after a restore.
+    pub fn advice(&self, plan: &FoundingPlan, chain: &Chain) -> Option<&'static str> {
+        if plan.policy.is_empty() {
+            let advice = "the policy of the backup was not restored: set one with `kvctl access apply`";
+            return chain.last().policy.as_ref().map(|_| advice);
+        }
+        (!self.with_policy).then_some(
+            "the cluster is closed, as its source was, but has no grants: add them with `kvctl access apply`",
+        )
+    }
+}
+
+/// Returns the strictest modes of some policies, if any of them is closed. Grants and token issuers are left out,
+/// because they may have been revoked since, and they can appoint administrators.
+fn closed_modes(policies: &[Policy]) -> Option<Policy> {
+    let mut closed = Policy::default();
+    for policy in policies {
+        if policy.tls() == TlsMode::Required {
+            closed.set_tls(TlsMode::Required);
+        }
+        if policy.access() == AccessMode::Enforced {
+            closed.set_access(AccessMode::Enforced);
+        }
+        closed.audit |= policy.audit;
+        closed.max_token_seconds = policy.max_token_seconds.or(closed.max_token_seconds);
+    }
+    Some(closed).filter(stage::is_closed)
+}
+
+/// Returns whether a restore that has begun has this policy.
+pub fn is_planned(policy: Option<&Policy>, plan: &FoundingPlan) -> bool {
+    StoredPolicy::decode(plan.policy.clone()).is_ok_and(|stored| stored.policy.as_ref() == policy)
+}
+
+/// Returns a policy as a cluster of these nodes stores it, already in effect.
+pub fn stored(policy: Option<Policy>, nodes: &[Founder]) -> Result<Bytes, Failure> {
+    let Some(policy) = policy else { return Ok(Bytes::new()) };
+    access::check_policy(&policy)
+        .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
+    let uncertified =
+        nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0));
+    let member_tls = match uncertified {
+        None => stage::wanted(&policy),
+        Some(node) if stage::is_closed(&policy) => {
+            return Err(Failure::Refused(format!(
+                "the backup is of a closed cluster, but {} has no member certificate: start the nodes with \
+                 --tls-dir, or add --open to let everybody read and change the data",
+                node.endpoint
+            )));
+        }
+        Some(_) => MemberTls::Unused,
+    };
+    Ok(StoredPolicy { policy: Some(policy), member_tls: member_tls.into() }.encode_to_vec().into())
+}
