@@ -113,7 +113,7 @@ impl Args {
             return Err(Failure::Usage("a socket does not serve etcd's API: set --endpoints".to_owned()));
         }
         // A node that is halted has no socket.
-        let may_halt = matches!(self.command, Command::Recover(_))
+        let may_halt = matches!(&self.command, Command::Recover(recover) if recover.may_halt())
             || matches!(&self.command, Command::Restore(restore) if restore.prefix.is_none());
         if may_halt && socket.is_some() {
             return Err(Failure::Usage("this command cannot use a socket: set --admin-endpoint".to_owned()));

@@ -13,7 +13,7 @@ use crate::admin::bootstrap::peer_address;
 use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
-use crate::output::{Format, Object, ids};
+use crate::output::{Object, ids, tell};
 
 #[derive(ClapArgs, Debug)]
 pub struct Apply {
@@ -29,12 +29,7 @@ pub struct Apply {
 }
 
 impl Apply {
-    pub async fn run(
-        &self,
-        endpoints: &[String],
-        dialer: &Dialer,
-        format: Format,
-    ) -> Result<(Object, String), Failure> {
+    pub async fn run(&self, endpoints: &[String], dialer: &Dialer) -> Result<(Object, String), Failure> {
         let mut survivors = Survivors::find(endpoints, dialer).await?;
         let is_meant = |origin: &proto::admin::v1::Origin| origin.assessment == self.hash;
         let is_done = |node: &Founder| !node.is_halted() && node.status.origin.as_ref().is_some_and(is_meant);
@@ -68,9 +63,10 @@ impl Apply {
                 return Err(outdated("the disks have changed"));
             }
             let prepared = prepare(&founders).await.map_err(left_halted)?;
-            // Before the opening, so that a command which is interrupted prints them again.
-            report::discarded(prepared.into_iter().flat_map(|of| of.discarded), format)
-                .map_err(left_halted)?;
+            // The changes themselves stay on the nodes, because this output often ends up in a log.
+            if prepared.iter().any(|of| !of.discarded.is_empty()) {
+                tell("doubtful transactions are discarded: `kvctl recover discarded` prints their changes");
+            }
         }
         founders.open().await.map_err(left_halted)?;
         let members: Vec<_> = founders.plan.founders.iter().map(|founder| founder.node).collect();

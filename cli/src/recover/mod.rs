@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::{Args as ClapArgs, Subcommand};
-use proto::admin::v1::FinishRequest;
+use proto::admin::v1::{FinishRequest, PrepareRequest};
 
 use crate::admin::Endpoints;
 use crate::admin::call::leader;
@@ -49,6 +49,8 @@ enum RecoverCommand {
     },
     /// Carry out a plan; safe to repeat
     Apply(apply::Apply),
+    /// Print what the transactions that a recovery has discarded would have changed; possible until it is finished
+    Discarded,
     /// Undo a recovery or a restore that has not opened the new cluster yet
     Cancel {
         /// The node ids of those of its nodes that have since been lost for good
@@ -57,6 +59,13 @@ enum RecoverCommand {
     },
     /// Delete the state that the nodes had before the recovery
     Finish,
+}
+
+impl RecoverArgs {
+    /// Returns whether the command may have to talk to nodes that are halted.
+    pub fn may_halt(&self) -> bool {
+        !matches!(self.command, RecoverCommand::Discarded)
+    }
 }
 
 pub async fn run(args: RecoverArgs, dialer: &Dialer, format: Format) -> Result<ExitCode, Failure> {
@@ -68,11 +77,44 @@ pub async fn run(args: RecoverArgs, dialer: &Dialer, format: Format) -> Result<E
             survivors.check_lost(&assessment, &lost.into_iter().collect())?;
             report::plan(&assessment, format)?
         }
-        RecoverCommand::Apply(apply) => apply.run(endpoints, dialer, format).await?,
+        RecoverCommand::Apply(apply) => apply.run(endpoints, dialer).await?,
+        RecoverCommand::Discarded => discarded(endpoints, dialer, format).await?,
         RecoverCommand::Cancel { lost } => cancel(endpoints, dialer, &values::node_ids(&lost)?).await?,
         RecoverCommand::Finish => finish(endpoints, dialer).await?,
     };
     args.summary.print(format, object, text)
+}
+
+async fn discarded(
+    endpoints: &[String],
+    dialer: &Dialer,
+    format: Format,
+) -> Result<(Object, String), Failure> {
+    let nodes = Survivors::find(endpoints, dialer).await?.nodes;
+    let keepers =
+        Vec::from_iter(nodes.iter().filter(|node| node.status.keeps_former_state && !node.is_halted()));
+    let Some(first) = keepers.first() else {
+        let why = "no node keeps the state from before a recovery: there was none, or it is finished";
+        return Err(Failure::Refused(why.to_owned()));
+    };
+    let mut rows = Vec::new();
+    for node in &keepers {
+        // A node that has opened the new cluster repeats the response with which it was prepared.
+        let request =
+            PrepareRequest { cluster_id: node.status.cluster_id.clone(), ..PrepareRequest::default() };
+        rows.extend(node.call(async |mut node| node.prepare(request.clone()).await).await?.discarded);
+    }
+    let changes = report::discarded(rows.into_iter(), format)?;
+    let members = first.status.members.iter().map(|member| member.node);
+    let silent =
+        Vec::from_iter(members.filter(|member| nodes.iter().all(|node| node.status.node != *member)));
+    if !silent.is_empty() {
+        return Err(Failure::Unavailable(format!(
+            "the members {} do not answer, and may have more",
+            ids(&silent)
+        )));
+    }
+    Ok((Object::default().with("changes", changes), format!("discarded changes: {changes}")))
 }
 
 async fn cancel(endpoints: &[String], dialer: &Dialer, lost: &[u64]) -> Result<(Object, String), Failure> {

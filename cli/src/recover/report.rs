@@ -125,7 +125,7 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
     lines.extend(etcd(assessment).map(|(state, note)| format!("etcd keyspace: {state}, {note}")));
     if !doubtful.is_empty() {
         lines.push(
-            "The locks of doubtful transactions are discarded. Their changes will be printed.".to_owned(),
+            "The locks of doubtful transactions are discarded. `kvctl recover discarded` prints their changes afterwards.".to_owned(),
         );
     }
     if behind + gone > 0 {
@@ -139,9 +139,11 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
     Ok((object, lines.join("\n")))
 }
 
-/// Prints what doubtful transactions would have changed. Each copy of a range reports it.
-pub fn discarded(rows: impl Iterator<Item = Row>, format: Format) -> Result<(), Failure> {
+/// Prints what doubtful transactions would have changed. Each copy of a range reports it. Returns the
+/// number of changes.
+pub fn discarded(rows: impl Iterator<Item = Row>, format: Format) -> Result<usize, Failure> {
     let rows: BTreeMap<_, _> = rows.map(|row| ((row.version, row.key), row.value)).collect();
+    let count = rows.len();
     for ((transaction, key), value) in rows {
         let object = Object::default().timestamp("discarded", transaction).bytes("key", &key, format);
         let (object, change) = match value {
@@ -153,5 +155,5 @@ pub fn discarded(rows: impl Iterator<Item = Row>, format: Format) -> Result<(), 
         };
         print(format, object, || format!("discarded from transaction {transaction}: {change}"))?;
     }
-    Ok(())
+    Ok(count)
 }

@@ -176,6 +176,11 @@ impl Founding for FoundingService {
         request: Request<pb::PrepareRequest>,
     ) -> Result<Response<pb::PrepareResponse>, Status> {
         let request = Call::message(request)?;
+        if self.runs_in(&request.cluster_id) {
+            let files = self.files.clone();
+            let gone = || errors::impossible("this node keeps no changes that a recovery has discarded");
+            return on_disk(move || Ok(files.discarded()?)).await?.map(Response::new).ok_or_else(gone);
+        }
         self.step(move |node| node.prepare(&request)).await.map(Response::new)
     }
 

@@ -8,6 +8,7 @@
 //!   founding/opening    they are replacing the old ones, which every start finishes first
 //!   log/new, engine/new        the new databases
 //!   log/former, engine/former  the old ones after a recovery, until it is finished
+//!   engine/former/discarded    a copy of founding/prepared, which has the changes that the recovery has discarded
 //! ```
 //!
 //! The log and the engine may be on different volumes, so each has its other versions inside its own folder.
@@ -32,6 +33,7 @@ const PREPARED: &str = "prepared";
 const OPENING: &str = "opening";
 const NEW: &str = "new";
 const FORMER: &str = "former";
+const DISCARDED: &str = "discarded";
 
 /// The files of a founding in a data folder.
 #[derive(Clone, Debug)]
@@ -42,6 +44,17 @@ pub(crate) struct Files {
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     [to, from].into_iter().filter_map(Path::parent).try_for_each(sync_folder)
+}
+
+fn read<T: Message + Default>(path: &Path) -> io::Result<Option<T>> {
+    let bytes = match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        read => read?,
+    };
+    let content =
+        bytes.split_last_chunk().filter(|(content, crc)| crc32fast::hash(content).to_le_bytes() == **crc);
+    let damaged = || io::Error::other(format!("{} is damaged", path.display()));
+    content.and_then(|(content, _)| T::decode(content).ok()).ok_or_else(damaged).map(Some)
 }
 
 impl Files {
@@ -59,14 +72,7 @@ impl Files {
     }
 
     fn read<T: Message + Default>(&self, name: &str) -> io::Result<Option<T>> {
-        let bytes = match fs::read(self.path(name)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            read => read?,
-        };
-        let content =
-            bytes.split_last_chunk().filter(|(content, crc)| crc32fast::hash(content).to_le_bytes() == **crc);
-        let damaged = || io::Error::other(format!("{} is damaged", self.path(name).display()));
-        content.and_then(|(content, _)| T::decode(content).ok()).ok_or_else(damaged).map(Some)
+        read(&self.path(name))
     }
 
     pub(crate) fn is_halted(&self) -> io::Result<bool> {
@@ -151,9 +157,21 @@ impl Files {
         delete(&self.data.join(ENGINE).join(rocks::STAGED))?;
         if self.plan()?.is_some_and(|plan| !is_recovery(&plan)) {
             self.delete_former_state()?;
+        } else if self.path(PREPARED).try_exists()? {
+            create_folder(&self.data.join(ENGINE).join(FORMER))?;
+            replace(&self.discarded_path(), &fs::read(self.path(PREPARED))?)?;
         }
         self.release()?;
         delete(&self.path(OPENING)).map(drop)
+    }
+
+    fn discarded_path(&self) -> PathBuf {
+        self.data.join(ENGINE).join(FORMER).join(DISCARDED)
+    }
+
+    /// Returns what the last recovery has discarded on this node, until that recovery is finished.
+    pub(crate) fn discarded(&self) -> io::Result<Option<PrepareResponse>> {
+        read(&self.discarded_path())
     }
 
     pub(crate) fn keeps_former_state(&self) -> bool {
