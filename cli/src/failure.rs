@@ -27,6 +27,8 @@ const MOST_LEASES: &str = "the number of leases in one range";
 
 /// The exit code if the key has no value or a condition does not hold.
 pub const NO: u8 = 1;
+/// The exit code if the outcome is unknown.
+pub const UNKNOWN: u8 = 4;
 
 #[derive(Debug, Error)]
 pub enum Failure {
@@ -67,8 +69,8 @@ impl Failure {
         match self {
             Failure::Unread => 0,
             Failure::Usage(_) => 2,
-            Failure::Unknown(_) | Failure::Unsettled(..) => 4,
-            Failure::Call(error) if error.outcome_unknown() => 4,
+            Failure::Unknown(_) | Failure::Unsettled(..) => UNKNOWN,
+            Failure::Call(error) if error.outcome_unknown() => UNKNOWN,
             Failure::Call(error) if error.unavailable() => 3,
             Failure::Call(Error::Unexpected { .. } | Error::Conflict { .. }) | Failure::Unavailable(_) => 3,
             Failure::Unhealthy(_) => 3,

@@ -32,22 +32,29 @@ mod watch;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::{CommandFactory, FromArgMatches, Parser};
 
 use args::{Args, Command};
 use channel::Dialer;
 use failure::Failure;
 
 fn main() -> ExitCode {
+    if std::env::args_os().next().is_some_and(|name| name == lock::guard::NAME) {
+        return block_on(lock::guard::run(Parser::parse()));
+    }
     let args = match settings::apply(Args::command()) {
         Ok(command) => Args::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit()),
         Err(failure) => return failure.report(),
     };
+    block_on(run(args))
+}
+
+fn block_on(command: impl Future<Output = Result<ExitCode, Failure>>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return Failure::local("starting", error).report(),
     };
-    let result = runtime.block_on(run(args));
+    let result = runtime.block_on(command);
     // A thread may still be waiting for the reader of the output.
     runtime.shutdown_background();
     result.unwrap_or_else(|failure| failure.report())

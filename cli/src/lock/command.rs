@@ -1,21 +1,24 @@
-//! The process that runs under a lock.
+//! The command that runs under a lock, as `kvctl` sees it: through its guard.
 
 use std::ffi::OsString;
-use std::io::{self, ErrorKind, IsTerminal};
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, getpgrp, getpid, set_child_subreaper};
 use tokio::process::{Child, Command};
-use tokio::time::timeout;
+use tokio::time::sleep;
 
+use super::Lock;
+use super::guard::{self, Message};
+use super::processes::{descendants, send};
 use crate::failure::Failure;
 
-/// Returns the command for these words. A misspelt program is reported now, and not after a long wait for the lock.
-pub fn find(words: &[OsString]) -> Result<Command, Failure> {
-    let Some((program, arguments)) = words.split_first() else {
+/// Reports a misspelt program now, and not after a long wait for the lock.
+pub fn check(words: &[OsString]) -> Result<(), Failure> {
+    let Some(program) = words.first() else {
         return Err(Failure::Usage("name a command after --".to_owned()));
     };
     let exists = match std::env::var_os("PATH") {
@@ -28,62 +31,78 @@ pub fn find(words: &[OsString]) -> Result<Command, Failure> {
         let why = "there is no such program. For a line of shell, use `-- sh -c 'LINE'`";
         return Err(Failure::NotRun(format!("{program:?}"), io::Error::new(ErrorKind::NotFound, why)));
     }
-    let mut command = Command::new(program);
-    command.args(arguments);
-    Ok(command)
+    Ok(())
 }
 
 pub struct Running {
-    child: Child,
-    /// Its own process group, through which signals also reach its children. A command that reads a terminal has none,
-    /// because only the group of `kvctl` may do that.
-    group: Option<Pid>,
+    guard: Child,
+    /// The guard stops the command once this is closed.
+    messages: Option<PipeWriter>,
+    /// The guard opens this end by its path, because its standard streams belong to the command.
+    _reader: PipeReader,
+    /// The descendants that this process had before, as after `exec` in a shell.
+    inherited: Vec<Pid>,
 }
 
 impl Running {
-    pub fn start(mut command: Command, variables: [(&str, String); 2]) -> Result<Self, Failure> {
-        let has_group = !io::stdin().is_terminal();
-        if has_group {
-            command.process_group(0);
-        }
-        let child = command.envs(variables).spawn();
-        let child =
-            child.map_err(|error| Failure::NotRun(format!("{:?}", command.as_std().get_program()), error))?;
-        Ok(Self { group: pid(&child).filter(|_| has_group), child })
+    /// Starts the guard, which starts the command once it is told that the lock is held.
+    pub fn start(args: &Lock, variables: [(&str, String); 2]) -> io::Result<Self> {
+        let (reader, messages) = io::pipe()?;
+        let inherited = descendants().iter().map(|process| process.id).collect();
+        // If the guard is killed, its processes then pass to this one.
+        set_child_subreaper(Some(getpid()))?;
+        // The loss of the lock is reported a tenth of the TTL before it can expire.
+        let grace = args.ttl / 10;
+        let guard = Command::new("/proc/self/exe")
+            .arg0(guard::NAME)
+            .arg(format!("/proc/{}/fd/{}", std::process::id(), reader.as_raw_fd()))
+            .arg(grace.as_millis().to_string())
+            .args(args.ignore_children.then_some("--ignore-children"))
+            .arg("--")
+            .args(&args.command)
+            .envs(variables)
+            // Whatever kills or pauses the group of `kvctl` must not reach the guard.
+            .process_group(0)
+            .spawn()?;
+        Ok(Self { guard, messages: Some(messages), _reader: reader, inherited })
     }
 
-    /// Waits for the end of the command, and returns its exit code.
+    /// Lets the command run for as long as the lock is sure to be held.
+    pub fn extend(&mut self, lock: &client::Lock) {
+        // The clock is read first, so that a pause of this process can only shorten the time.
+        self.tell(&Message::HeldUntil(guard::now() + lock.remaining()));
+    }
+
+    pub fn forward(&mut self, signal: Signal) {
+        self.tell(&Message::Signal(signal.as_raw()));
+    }
+
+    fn tell(&mut self, message: &Message) {
+        let (Some(pipe), Ok(line)) = (&mut self.messages, serde_json::to_string(message)) else { return };
+        // Without messages, the guard stops the command.
+        pipe.write_all((line + "\n").as_bytes()).ok();
+    }
+
+    /// Waits until the command and its children have ended, and returns its exit code.
     pub async fn ended(&mut self) -> Result<ExitCode, Failure> {
         let status =
-            self.child.wait().await.map_err(|error| Failure::local("waiting for the command", error))?;
-        Ok(match status.signal() {
-            Some(signal) => killed_by(signal),
-            None => exit_code(status.code().unwrap_or(1)),
-        })
-    }
-
-    pub fn forward(&self, signal: Signal) {
-        // A terminal sends Ctrl-C to both processes, and many programs take a second one as an order to abort.
-        if self.group.is_some() || signal != Signal::INT {
-            self.send(signal);
+            self.guard.wait().await.map_err(|error| Failure::local("waiting for the command", error))?;
+        let Some(signal) = status.signal() else { return Ok(exit_code(status.code().unwrap_or(1))) };
+        loop {
+            let mut orphans = descendants();
+            orphans.retain(|process| !process.is_zombie && !self.inherited.contains(&process.id));
+            if orphans.is_empty() {
+                return Ok(killed_by(signal));
+            }
+            send(Signal::KILL, &orphans, getpgrp());
+            sleep(guard::AGAIN).await;
         }
     }
 
-    /// Asks the command to end, and kills it after `grace`.
-    pub async fn stop(mut self, grace: Duration) -> Result<(), Failure> {
-        self.send(Signal::TERM);
-        timeout(grace, self.ended()).await.ok();
-        // Its children may have outlived it.
-        self.send(Signal::KILL);
+    /// Asks the command and its children to end, and kills those that do not.
+    pub async fn stop(mut self) -> Result<(), Failure> {
+        self.messages = None;
         self.ended().await.map(drop)
-    }
-
-    /// Sends a signal, unless the processes have ended.
-    fn send(&self, signal: Signal) {
-        match (self.group, pid(&self.child)) {
-            (Some(group), _) => kill_process_group(group, signal).ok(),
-            (None, process) => process.and_then(|process| kill_process(process, signal).ok()),
-        };
     }
 }
 
@@ -92,10 +111,6 @@ pub fn killed_by(signal: i32) -> ExitCode {
     exit_code(128 + signal)
 }
 
-fn exit_code(code: i32) -> ExitCode {
+pub fn exit_code(code: i32) -> ExitCode {
     ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX))
-}
-
-fn pid(child: &Child) -> Option<Pid> {
-    Pid::from_raw(child.id()?.cast_signed())
 }

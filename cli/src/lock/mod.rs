@@ -1,6 +1,8 @@
 //! `kvctl lock`: runs a command while holding a lock.
 
 mod command;
+pub mod guard;
+mod processes;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -10,6 +12,7 @@ use bytes::Bytes;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use client::{Client, Error};
+use tokio::time::sleep;
 
 use crate::args::Connection;
 use crate::bytes::{parse, quoted};
@@ -22,8 +25,9 @@ use command::{Running, killed_by};
 
 const HELP: &str = "\
 The command finds NAME in KVCTL_LOCK_KEY, and the fencing token in KVCTL_LOCK_TOKEN. The token is the version of the key,
-and rises from holder to holder. Signals are passed on. If the lock is lost, the command gets SIGTERM, and SIGKILL after
-a tenth of the TTL.
+and rises from holder to holder. The lock is held until the command and all processes that it has started have ended.
+Signals are passed on to all of them. If the lock is lost, or kvctl is killed, they get SIGTERM, and SIGKILL after a tenth
+of the TTL.
 
 The exit code is that of the command. It is 1 if --wait has passed, 4 if the lock was lost, and 126 or 127 if the
 command cannot be run.
@@ -49,6 +53,9 @@ pub struct Lock {
     /// The value of the key, which tells others who holds the lock; by default, the host and the process id
     #[arg(long)]
     value: Option<String>,
+    /// Release the lock when the command ends, even if processes that it has started, such as daemons, still run
+    #[arg(long)]
+    ignore_children: bool,
     /// The program and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -57,7 +64,7 @@ pub struct Lock {
 pub async fn run(connection: &Connection, format: Format, args: Lock) -> Result<ExitCode, Failure> {
     let key = parse(&args.name, format.hex)?;
     let value = args.value.as_ref().map_or_else(|| Ok(this_process()), |value| parse(value, format.hex))?;
-    let command = command::find(&args.command)?;
+    command::check(&args.command)?;
     let client = connect(connection).await?;
     let mut signals = Signals::catch()?;
     let result = async {
@@ -68,9 +75,9 @@ pub async fn run(connection: &Connection, format: Format, args: Lock) -> Result<
         };
         let Some(lock) = lock else { return Ok(ExitCode::from(NO)) };
         let variables = [(KEY_VARIABLE, args.name.clone()), (TOKEN_VARIABLE, lock.token().to_string())];
-        let result = match Running::start(command, variables) {
-            Ok(running) => supervise(running, &lock, &mut signals, args.ttl).await,
-            Err(failure) => Err(failure),
+        let result = match Running::start(&args, variables) {
+            Ok(running) => supervise(running, &lock, &mut signals).await,
+            Err(error) => Err(Failure::local("starting the command", error)),
         };
         match lock.release().await {
             Ok(()) => result,
@@ -124,18 +131,19 @@ async fn supervise(
     mut running: Running,
     lock: &client::Lock,
     signals: &mut Signals,
-    ttl: Duration,
 ) -> Result<ExitCode, Failure> {
     loop {
+        running.extend(lock);
         tokio::select! {
             biased;
-            code = running.ended() => return code,
             () = lock.lost() => break,
+            code = running.ended() => return code,
             signal = signals.next() => running.forward(signal),
+            // Ever sooner, so that the guard also learns of a renewal at the last moment.
+            () = sleep((lock.remaining() / 2).max(guard::AGAIN)) => {}
         }
     }
-    // The loss is reported this long before the lock can expire.
-    running.stop(ttl / 10).await?;
+    running.stop().await?;
     Err(lost("so the command was stopped"))
 }
 

@@ -84,3 +84,40 @@ async fn a_command_and_its_children_are_killed_if_the_lock_is_lost() {
     assert_eq!((stopped.code, stopped.text()), (4, ""), "{stopped:?}");
     assert_eq!(kvctl(&cluster.nodes, &["get", "l"]).success(), "taken over");
 }
+
+#[tokio::test]
+async fn no_process_of_a_command_outlives_a_holder_that_is_killed_or_paused() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let script = "trap '' TERM; setsid sh -c 'echo $0; echo $$; sleep 40; echo survived' $PPID & wait";
+    for (name, victim, sent) in
+        [("a", "kvctl", Signal::KILL), ("b", "kvctl", Signal::STOP), ("c", "guard", Signal::KILL)]
+    {
+        let mut holder = begin(&cluster.nodes, &["lock", name, "--ttl", "3s", "--", "sh", "-c", script]);
+        let guard = next_line(&mut holder.stdout).parse().unwrap();
+        let worker = next_line(&mut holder.stdout);
+        signal(if victim == "guard" { guard } else { holder.id() }, sent);
+        let next = format!("! grep -qs '^State:.[RS]' /proc/{worker}/status");
+        kvctl(&cluster.nodes, &["lock", name, "--", "sh", "-c", &next]).success();
+        signal(holder.id(), Signal::CONT);
+        let output = holder.wait_with_output().unwrap();
+        assert!(!output.status.success() && output.stdout.is_empty(), "{victim} {sent:?}: {output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_lock_is_held_until_the_children_of_its_command_have_ended() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let nodes = &cluster.nodes;
+    // The child runs until its input is closed.
+    let script = "exec 3<&0; cat <&3 & exit 42";
+    let mut holder = begin(nodes, &["lock", "l", "--", "sh", "-c", script]);
+    assert!(next_line(&mut holder.stderr).contains("the lock is held until"));
+    assert_eq!(kvctl(nodes, &["lock", "l", "--wait", "0s", "--", "true"]).code, 1);
+    assert_eq!(end(holder).code, 42);
+
+    let mut detached =
+        begin(nodes, &["lock", "l", "--wait", "0s", "--ignore-children", "--", "sh", "-c", script]);
+    let _input = detached.stdin.take();
+    assert_eq!(detached.wait().unwrap().code(), Some(42));
+    kvctl(nodes, &["lock", "l", "--wait", "0s", "--", "true"]).success();
+}

@@ -107,7 +107,11 @@ pub(super) struct Trust(watch::Sender<Instant>);
 
 impl Trust {
     pub(super) fn holds(&self) -> bool {
-        *self.0.borrow() > Instant::now()
+        !self.remaining().is_zero()
+    }
+
+    pub(super) fn remaining(&self) -> Duration {
+        self.0.borrow().saturating_duration_since(Instant::now())
     }
 
     pub(super) async fn ended(&self) {

@@ -4,7 +4,7 @@ mod acquire;
 mod lease;
 mod observer;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::task::JoinHandle;
@@ -53,6 +53,12 @@ impl Lock {
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.trust.holds()
+    }
+
+    /// Returns the time after which [`Lock::lost`] returns, unless the lock is renewed by then.
+    #[must_use]
+    pub fn remaining(&self) -> Duration {
+        self.trust.remaining()
     }
 
     /// Waits until the lock is lost or may soon be. If it cannot be renewed, this returns at least a tenth of the TTL
