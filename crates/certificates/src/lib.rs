@@ -22,6 +22,9 @@ use thiserror::Error;
 use time::{Duration, OffsetDateTime};
 use x509_parser::parse_x509_certificate;
 
+/// The name in the certificates of SQL gateways. Nodes accept it only from the cluster's own authority.
+pub const GATEWAY: &str = "kvcluster-sql";
+
 /// A new certificate was valid this long ago, because clocks differ.
 pub const EARLIER: Duration = Duration::minutes(10);
 

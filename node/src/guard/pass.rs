@@ -47,8 +47,9 @@ pub(super) fn acceptor(loaded: &Loaded, port: Port) -> Option<&Acceptor> {
 fn holder(loaded: &Loaded, port: Port, chain: &[CertificateDer<'_>]) -> Option<Caller> {
     let About { name, role, .. } = About::of_der(chain.first()?)?;
     let trusts = |port| acceptor(loaded, port).is_some_and(|acceptor| acceptor.trusts(chain));
-    // Any other authority might give anybody a certificate with a role.
-    let role = if trusts(Port::Peer) { role } else { trusts(port).then_some(Role::Client)? };
+    // Any other authority might give anybody a certificate with a role, or with the name that may write all tables.
+    let is_client = || trusts(port) && name.strip_prefix("CN=") != Some(certificates::GATEWAY);
+    let role = if trusts(Port::Peer) { role } else { is_client().then_some(Role::Client)? };
     Some(match role {
         Role::Member(node) => Caller::Member(node),
         Role::Operator => Caller::Operator,
@@ -84,9 +85,11 @@ impl Guard {
             Origin::Secure(Caller::Anonymous)
         } else {
             let found = loaded.and_then(|loaded| holder(&loaded, port, &chain));
-            Origin::Secure(
-                found.ok_or_else(|| io::Error::other("the certificate of the caller cannot be read"))?,
-            )
+            Origin::Secure(found.ok_or_else(|| {
+                io::Error::other(
+                    "the certificate of the caller cannot be read, or its authority may not issue it",
+                )
+            })?)
         };
         Ok((stream, Pass { address, chain, ..Pass::new(self, origin, port) }))
     }

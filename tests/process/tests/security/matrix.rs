@@ -51,6 +51,8 @@ fn rows(site: &Site) -> Vec<Row> {
         holder("company's client", "company", "app", Purpose::Client, "yy-yxxx"),
         holder("company's member", "company", "", member(2), "y---xxx"),
         holder("company's administrator", "company", "ann", Purpose::Administrator, "y---xxx"),
+        holder("gateway", "own", certificates::GATEWAY, Purpose::Client, "y------"),
+        holder("company's gateway", "company", certificates::GATEWAY, Purpose::Client, "xxxxxxx"),
         holder("wrong authority", "other", "app", Purpose::Client, "xxxxxxx"),
         holder("member of another cluster", "other", "", member(2), "xxxxxxx"),
         row("expired certificate", Some(expired), "xxxxxxx"),
