@@ -53,7 +53,7 @@ pub(super) async fn restore(
         stored.as_ref().map_or_else(|| check_empty(&nodes), |_| Ok(()))?;
         return Err(another());
     }
-    let policy = args.policy.choose(storage, &catalog, &chain).await?;
+    let policy = args.policy.choose(storage, &catalog, &chain, &nodes).await?;
     let mut founders = match stored {
         Some(plan) => {
             let ids = values::node_ids(&args.nodes)?;

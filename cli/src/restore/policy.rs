@@ -28,6 +28,7 @@ impl PolicyArgs {
         storage: &Storage,
         catalog: &Catalog,
         chain: &Chain,
+        nodes: &[Founder],
     ) -> Result<Option<Policy>, Failure> {
         let then = chain.last().policy.clone();
         if self.open || self.with_policy {
@@ -41,7 +42,8 @@ impl PolicyArgs {
             }
             _ => None,
         };
-        Ok(closed_modes(&Vec::from_iter(then.into_iter().chain(latest))))
+        let policies = Vec::from_iter(then.into_iter().chain(latest));
+        Ok(policies.iter().any(stage::is_closed).then(|| closed_modes(&policies, nodes)))
     }
 
     /// Says what is left to do about the policy after a restore.
@@ -56,21 +58,22 @@ impl PolicyArgs {
     }
 }
 
-/// Returns the strictest modes of some policies, if any of them is closed. Grants and token issuers are left out,
-/// because they may have been revoked since, and they can appoint administrators.
-fn closed_modes(policies: &[Policy]) -> Option<Policy> {
-    let mut closed = Policy::default();
-    for policy in policies {
-        if policy.tls() == TlsMode::Required {
-            closed.set_tls(TlsMode::Required);
-        }
-        if policy.access() == AccessMode::Enforced {
-            closed.set_access(AccessMode::Enforced);
-        }
-        closed.audit |= policy.audit;
-        closed.max_token_seconds = policy.max_token_seconds.or(closed.max_token_seconds);
+/// Returns the strictest modes of some policies and of the nodes, since a policy replaces the modes that a node was
+/// started with. Grants and token issuers are left out: they may have been revoked, and they can appoint administrators.
+fn closed_modes(policies: &[Policy], nodes: &[Founder]) -> Policy {
+    let mut closed = Policy {
+        audit: policies.iter().any(|policy| policy.audit),
+        max_token_seconds: policies.iter().rev().find_map(|policy| policy.max_token_seconds),
+        ..Policy::default()
+    };
+    let mut modes = nodes.iter().filter_map(|node| node.status.security.as_ref());
+    if policies.iter().any(|of| of.tls() == TlsMode::Required) || modes.clone().any(|of| of.tls_required) {
+        closed.set_tls(TlsMode::Required);
     }
-    Some(closed).filter(stage::is_closed)
+    if policies.iter().any(|of| of.access() == AccessMode::Enforced) || modes.any(|of| of.access_enforced) {
+        closed.set_access(AccessMode::Enforced);
+    }
+    closed
 }
 
 /// Returns whether a restore that has begun has this policy.
