@@ -1,6 +1,6 @@
 //! The certificates and the grant of the SQL gateways.
 
-use certificates::Purpose;
+use certificates::{GATEWAY, Purpose};
 use k8s_openapi::api::core::v1::Secret;
 use planner::security::Trust;
 use proto::admin::v1 as pb;
@@ -13,14 +13,11 @@ use crate::error::Error;
 use crate::objects::gateways::metadata;
 use crate::objects::names;
 
-/// The name in the certificate that gateways show to members. Members accept it only from the cluster's own authority.
-const NAME: &str = "kvcluster-sql";
-
 /// Returns their grant. No KvAccess can have its name, or its prefix.
 pub(super) fn grant() -> pb::Grant {
     pb::Grant {
         name: "kvcluster.dev/sql".to_owned(),
-        subjects: vec![format!("certificate:CN={NAME}")],
+        subjects: vec![format!("certificate:CN={GATEWAY}")],
         prefixes: vec![b"\xffsql/"[..].into()],
         verbs: vec![pb::Verb::Read.into(), pb::Verb::Write.into()],
     }
@@ -36,7 +33,7 @@ impl Security<'_> {
         let found = live.read::<Secret>(&tls_name).await?;
         let signer = Signer { keyring, trust, found: found.as_ref() };
         let hosts = names::forms(cluster, name.clone(), live.kube.cluster_domain());
-        let mut entries = signer.entries(PAIR, NAME, &Purpose::Client)?;
+        let mut entries = signer.entries(PAIR, GATEWAY, &Purpose::Client)?;
         entries.extend(signer.entries(SERVER_PAIR, &name, &Purpose::Server(hosts))?);
         entries.extend(signer.authorities(live).await);
         secret::write(live, found.as_ref(), metadata(cluster, tls_name), entries).await.map(drop)
