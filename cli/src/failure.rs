@@ -82,7 +82,7 @@ impl Failure {
         }
     }
 
-    fn advice(&self) -> Option<String> {
+    pub fn advice(&self) -> Option<String> {
         if let Failure::Unsettled(_, write) = self {
             return Some(format!(
                 "the write may still take effect, even after later writes: before you repeat it, run \

@@ -80,6 +80,25 @@ impl Summary {
         print(format, object, || text)?;
         Ok(ExitCode::SUCCESS)
     }
+
+    /// Writes an error to the file. Kubernetes keeps 4 KiB of that file, but only the last 2 KiB of a log, which would
+    /// cut off a list of choices.
+    pub fn fail(&self, failure: &Failure) {
+        const MOST_BYTES: usize = 4_096;
+        let Some(file) = &self.summary_file else { return };
+        let json = |error: String| Value::from(Object::default().with("error", error)).to_string();
+        let text =
+            failure.advice().map_or_else(|| failure.to_string(), |advice| format!("{failure}; {advice}"));
+        let lines: Vec<&str> = text.lines().collect();
+        let shortened = (1..lines.len())
+            .rev()
+            .map(|kept| format!("{}\n  and {} more", lines[..kept].join("\n"), lines.len() - kept));
+        let mut summaries = [text.clone()].into_iter().chain(shortened).map(json);
+        if let Some(summary) = summaries.find(|summary| summary.len() <= MOST_BYTES) {
+            // The error is printed too, and matters more than a failure to write it here.
+            std::fs::write(file, summary).ok();
+        }
+    }
 }
 
 /// Prints a message to standard error. If that fails, there is nobody to tell.

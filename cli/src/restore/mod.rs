@@ -1,8 +1,10 @@
 //! Restores a backup: into empty nodes, or one prefix into a cluster that runs.
 
+mod later;
 mod load;
 pub mod nodes;
 mod prefix;
+mod probe;
 
 use std::process::ExitCode;
 
@@ -50,6 +52,17 @@ pub struct RestoreArgs {
     /// The node ids, in the order of --admin-endpoint. By default those of their certificates, or 1, 2, 3 and so on
     #[arg(long, value_name = "IDS")]
     nodes: Vec<String>,
+    /// The name under which the new cluster is backed up. Refuses to leave out a later cluster of this name, as an --at
+    /// that was meant for an earlier restore would
+    #[arg(long, value_parser = values::name, conflicts_with = "prefix")]
+    name: Option<String>,
+    /// The id of that later cluster, to leave it out all the same. Its backups stay in the place
+    #[arg(long, value_name = "ID", value_parser = values::id, requires = "name")]
+    discard: Option<String>,
+    /// Restore nothing, and only tell whether the place has a backup of --cluster, or else of --name. Any doubt is an
+    /// error
+    #[arg(long, requires = "name", conflicts_with_all = ["at", "layer", "without", "discard"])]
+    probe: bool,
     /// Restore only the keys with this prefix, into a cluster that runs
     #[arg(long, conflicts_with_all = ["with_policy", "clock_above", "nodes"], allow_negative_numbers = true)]
     pub prefix: Option<String>,
@@ -65,11 +78,15 @@ pub struct RestoreArgs {
 }
 
 pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
-    let storage = args.access.open(&args.place, false)?;
-    let (object, text) = match &args.prefix {
-        Some(prefix) => prefix::restore(&args, prefix, &storage, connection, format).await?,
-        None => nodes::restore(&args, &storage, connection).await?,
+    let outcome = async {
+        let storage = args.access.open(&args.place, false)?;
+        match (&args.prefix, &args.name) {
+            (Some(prefix), _) => prefix::restore(&args, prefix, &storage, connection, format).await,
+            (_, Some(name)) if args.probe => probe::probe(&storage, name, args.cluster.as_deref()).await,
+            _ => nodes::restore(&args, &storage, connection).await,
+        }
     };
+    let (object, text) = outcome.await.inspect_err(|failure| args.summary.fail(failure))?;
     args.summary.print(format, object, text)
 }
 
@@ -89,12 +106,16 @@ impl RestoreArgs {
         catalog: &mut Catalog,
         begun: Option<Choice>,
     ) -> Result<Chain, Failure> {
+        let name = self.name.as_ref().filter(|_| begun.is_none());
         let asked = Choice { at: self.at, cluster: self.cluster.clone(), layer: self.layer.clone() };
         let choice = match begun.filter(|_| self.at == At::Latest && self.layer.is_none()) {
             Some(begun) => Choice { cluster: asked.cluster, ..begun },
             None => asked,
         };
         let chain = catalog.choose(storage, &choice).await?;
+        if let Some(name) = name {
+            later::check(catalog, &chain, name, self.discard.as_deref())?;
+        }
         warn_of_unreadable(catalog);
         Ok(chain)
     }

@@ -40,6 +40,68 @@ async fn any_moment_is_restored_into_any_number_of_nodes() {
 }
 
 #[tokio::test]
+async fn only_a_place_that_certainly_has_no_backup_is_reported_as_such() {
+    let (cluster, folder) = (filled(1).await, Folder::new());
+    let (place, key) = (&folder.path("place"), &folder.path("key"));
+    fs::write(key, "a".repeat(64)).unwrap();
+    let probe = |place: &str, name: &str, more: &[&str]| {
+        kvctl(&[], &[&["restore", place, "--probe", "--name", name, "-o", "json"], more].concat())
+    };
+    let keyed = |name, more: &[&str]| probe(place, name, &[&["--key-file", key], more].concat());
+    keyed("shop/kv", &[]).fails(2, "cannot be used");
+    fs::create_dir(place).unwrap();
+    assert_eq!(keyed("shop/kv", &[]).summary()["found"], false);
+    keyed("shop/kv", &["--cluster", "shop/vk"]).fails(2, "no backup");
+
+    let back_up =
+        |more: &[&str]| kvctl(&cluster.nodes, &[&["backup", place, "--key-file", key], more].concat());
+    back_up(&["--name", "shop/kv"]).success();
+    assert_eq!(keyed("shop/kv", &[]).summary()["found"], true);
+    probe(place, "shop/kv", &[]).fails(5, "is encrypted");
+    probe(&folder.path(""), "shop/kv", &[]).fails(2, &format!("there are backups in {place}"));
+    keyed("renamed/kv", &[]).fails(2, "other clusters use this place");
+    assert_eq!(keyed("renamed/kv", &["--cluster", "shop/kv"]).summary()["found"], true);
+    assert_eq!(keyed("new/kv", &["--cluster", "new/kv"]).summary()["found"], false);
+
+    back_up(&[]).success();
+    keyed("new/kv", &["--cluster", "new/kv"]).fails(2, "have no name");
+    files(place, &["manifest"]).iter().for_each(|file| fs::remove_file(file).unwrap());
+    keyed("shop/kv", &[]).fails(2, "no complete backup");
+}
+
+#[tokio::test]
+async fn a_moment_that_was_meant_for_an_earlier_restore_needs_a_new_choice() {
+    let (first, folder) = (filled(1).await, Folder::new());
+    let (place, key, summary) = (&folder.path("place"), &folder.path("key"), &folder.path("summary"));
+    fs::write(key, "a".repeat(64)).unwrap();
+    let run = |of: &Cluster, command: &str, more: &[&str]| {
+        let common = [command, place, "--key-file", key, "--name", "shop/kv", "-o", "json"];
+        kvctl(&of.nodes, &[&common, more].concat())
+    };
+    let back_up = |of: &Cluster| run(of, "backup", &[]).summary()["cluster_id"].as_str().unwrap().to_owned();
+    back_up(&first);
+    let at = fill(&first.nodes, "a", "wanted");
+    fill(&first.nodes, "a", "mistake");
+    back_up(&first);
+
+    let second = Cluster::empty(1, Options::default()).await;
+    run(&second, "restore", &["--at", &at]).success();
+    fill(&second.nodes, "b", "newer");
+    let second_id = back_up(&second);
+    let third = Cluster::empty(1, Options::default()).await;
+    let advice = format!("set --discard to {second_id}");
+    run(&third, "restore", &["--at", &at, "--summary-file", summary]).fails(6, &advice);
+    assert!(fs::read_to_string(summary).unwrap().contains(&advice));
+    let confirmed = ["--at", &at, "--discard", &second_id];
+    run(&third, "restore", &confirmed).success();
+
+    // The confirmation is left in, too.
+    let third_id = run(&third, "backup", &["--beside-others"]).summary()["cluster_id"].clone();
+    let fourth = Cluster::empty(1, Options::default()).await;
+    run(&fourth, "restore", &confirmed).fails(6, &format!("set --discard to {}", third_id.as_str().unwrap()));
+}
+
+#[tokio::test]
 async fn a_damaged_backup_never_gives_a_cluster_that_serves() {
     let (cluster, folder) = (filled(1).await, Folder::new());
     let place = &folder.path("place");

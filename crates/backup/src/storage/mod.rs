@@ -10,6 +10,7 @@
 mod half_written;
 mod keys;
 mod listing;
+mod nested;
 mod object;
 mod place;
 mod rows;
