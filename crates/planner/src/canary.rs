@@ -17,6 +17,10 @@ canaries::canaries! {
     BeginsBesideVolumes,
     /// A new cluster starts while an earlier one of the same name still runs.
     BeginsBesideRunning,
+    /// A place that cannot be read counts as one without a backup.
+    FailedProbeFindsNothing,
+    /// A cluster starts empty because the place of an earlier spec had no backup.
+    OutdatedProbeBelieved,
     /// A member whose StatefulSet was scaled up keeps all the pods.
     SeveralPods,
     /// A StatefulSet that somebody edited is repaired only once its pod may be restarted, even though the pod stays.

@@ -13,6 +13,8 @@ use crate::recover::{Accepted, Request};
 pub struct FoundingSpec {
     /// Whether a new cluster gets its data from a backup.
     pub restores: bool,
+    /// Whether it starts empty if the place certainly has no backup of it.
+    pub if_exists: bool,
     /// The value of the annotation for recoveries.
     pub recover: Option<Request>,
 }
@@ -24,6 +26,8 @@ pub struct FoundingRecord {
     pub cluster_id: Option<ClusterId>,
     /// The nodes that a backup is restored into. Once there are any, the cluster never starts empty.
     pub restores_into: Vec<NodeId>,
+    /// Whether the cluster has started empty because the place had no backup of it.
+    pub found_no_backup: bool,
     /// The state that was restored.
     pub restored: Option<Restored>,
     /// The recovery that is being carried out.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::action::Action;
+use crate::canary::{Canary, planted};
 use crate::conditions::join;
 use crate::ids::{NodeId, Uid};
 use crate::observed::Observed;
@@ -12,6 +13,8 @@ use crate::recover::{Accepted, Offer};
 /// A command of kvctl. Each is safe to repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
+    /// Finds out whether the place in the spec has a backup of this cluster. Changes nothing.
+    Probe,
     /// Restores the backup that the spec names.
     Restore {
         /// The empty nodes.
@@ -44,6 +47,7 @@ pub enum Task {
 impl fmt::Display for Task {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Probe => write!(out, "looking for a backup"),
             Self::Restore { nodes } => write!(out, "restoring the backup into member {}", join(nodes)),
             Self::Plan { survivors, lost } => {
                 write!(out, "planning a recovery from member {} without {}", join(survivors), join(lost))
@@ -66,7 +70,7 @@ pub struct Job {
     pub uid: Uid,
     /// The description of its [`Task`].
     pub task: String,
-    /// Whether it applies a recovery. Its log is then the only record of the transactions that were discarded.
+    /// Whether it applies a recovery. It then stays, because its log tells what the recovery has done.
     pub applies: bool,
     /// Whether it was made from another spec, or has given up.
     pub outdated: bool,
@@ -88,15 +92,22 @@ pub enum JobState {
     },
     /// It has succeeded. A plan has an offer, unless no recovery is needed.
     Done(Option<Offer>),
+    /// It has looked for a backup.
+    Probed {
+        /// Whether there is one.
+        found: bool,
+    },
 }
 
 impl Job {
     pub(crate) fn is_done(&self) -> bool {
-        matches!(self.state, JobState::Done(_))
+        matches!(self.state, JobState::Done(_) | JobState::Probed { .. })
     }
 
     fn does(&self, task: &Task) -> bool {
-        self.task == task.to_string() && (self.is_done() || !self.outdated)
+        // What was done stays done, but what was found holds only for the place that was asked.
+        let lasts = self.is_done() && (*task != Task::Probe || planted(Canary::OutdatedProbeBelieved));
+        self.task == task.to_string() && (lasts || !self.outdated)
     }
 }
 

@@ -32,7 +32,10 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
             // If only the KvCluster was deleted, the cluster kept running, and its clients must not be cut off.
             recorded.became_available = serves && !planted(Canary::AdoptionCutsClientsOff);
         }
-        Some(Action::RecordFirst { node, disk }) => recorded.first = Some((*node, disk.clone())),
+        Some(Action::RecordFirst { node, disk }) => {
+            recorded.first = Some((*node, disk.clone()));
+            recorded.founding.found_no_backup = observed.spec.founding.restores;
+        }
         Some(Action::RecordBootstrapped) => recorded.bootstrapped = true,
         Some(Action::RecordRestore { nodes }) => recorded.founding.restores_into.clone_from(nodes),
         Some(Action::RecordRecovery(accepted)) => recorded.founding.applying = Some(accepted.clone()),

@@ -109,7 +109,7 @@ fn planning(observed: &Observed, members: &Members<'_>) -> Option<Task> {
 pub(crate) fn offer<'a>(observed: &'a Observed, members: &Members<'_>) -> Option<&'a Offer> {
     match &observed.job(&planning(observed, members)?)?.state {
         JobState::Done(offer) => offer.as_ref(),
-        JobState::Running | JobState::Failing { .. } => None,
+        JobState::Running | JobState::Failing { .. } | JobState::Probed { .. } => None,
     }
 }
 

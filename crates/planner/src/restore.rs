@@ -1,6 +1,8 @@
 //! Starts a cluster from a backup. Its nodes are recorded first, and from then on nothing bootstraps an empty cluster.
+//! If the spec allows for a place without a backup, a Job looks into the place before that.
 
 use crate::action::Action;
+use crate::canary::{Canary, planted};
 use crate::conditions::{Condition, Kind, has_lost_data, when};
 use crate::ids::NodeId;
 use crate::jobs::{self, Job, JobState, Task};
@@ -21,6 +23,14 @@ pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
     // A disk that has been recorded may already have bootstrapped the cluster.
     if !observed.spec.founding.restores || observed.recorded.first.is_some() {
         return None;
+    }
+    if observed.spec.founding.if_exists {
+        match observed.job(&Task::Probe).map(|job| &job.state) {
+            Some(JobState::Probed { found: true }) => {}
+            Some(JobState::Probed { found: false }) => return None,
+            Some(JobState::Failing { .. }) if planted(Canary::FailedProbeFindsNothing) => return None,
+            _ => return Some(jobs::run(observed, &Task::Probe)),
+        }
     }
     // All members take part, because the data may not fit on one.
     let nodes = (first.0..).take(observed.spec.replicas.max(1) as usize).map(NodeId).collect();
@@ -100,20 +110,29 @@ fn prepare(observed: &Observed, node: NodeId) -> Step {
 }
 
 pub(crate) fn condition(observed: &Observed) -> Condition {
-    let (recorded, task) = (&observed.recorded, task(observed));
+    let recorded = &observed.recorded;
     let fine = |reason| when(Kind::RestoreFailed, false, "", reason, String::new);
     let failed = |reason, message| when(Kind::RestoreFailed, true, reason, "", || message);
+    let of_job = |task: &Task, reason| match observed.job(task).map(|job| &job.state) {
+        Some(JobState::Failing { .. }) => failed("JobFails", jobs::progress(observed, task)),
+        _ => fine(reason),
+    };
     match (recorded.founding.restores_into.is_empty(), observed.spec.founding.restores) {
+        (true, _) if recorded.founding.found_no_backup => {
+            let message = "the cluster has started empty, because the place had no backup of it".to_owned();
+            Condition { message, ..fine("NoBackup") }
+        }
         (true, true) if recorded.bootstrapped || recorded.first.is_some() => {
-            let message = "spec.restoreFrom has no effect, because the cluster already exists".to_owned();
+            let message =
+                "spec.restoreFrom has no effect now, because the cluster already exists. It takes effect if \
+                           the cluster is created again"
+                    .to_owned();
             Condition { message, ..fine("Ignored") }
         }
+        (true, true) if observed.spec.founding.if_exists => of_job(&Task::Probe, "Probing"),
         (true, _) => fine("NoRestore"),
         _ if recorded.bootstrapped => fine("Restored"),
         (false, false) => failed("DecisionNeeded", WITHDRAWN.to_owned()),
-        (false, true) => match observed.job(&task).map(|job| &job.state) {
-            Some(JobState::Failing { .. }) => failed("JobFails", jobs::progress(observed, &task)),
-            _ => fine("Restoring"),
-        },
+        (false, true) => of_job(&task(observed), "Restoring"),
     }
 }

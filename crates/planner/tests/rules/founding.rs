@@ -155,6 +155,52 @@ fn a_failed_restore_never_starts_an_empty_cluster() {
     assert_eq!(condition(&observed, Kind::Stalled), Some((Truth::True, "DecisionNeeded")));
 }
 
+/// Returns a new cluster whose Job has just begun to look for a backup.
+fn probing() -> Observed {
+    let mut observed = Observed { jobs: Some(Vec::new()), ..World::new(3).observe() };
+    (observed.spec.founding.restores, observed.spec.founding.if_exists) = (true, true);
+    assert_eq!(passes(&mut observed), ["record-cluster-id", "create-job"]);
+    observed
+}
+
+#[test]
+pub fn a_cluster_starts_empty_only_if_its_place_has_no_backup() {
+    let mut observed = probing();
+    assert_eq!(plan(&Observed { jobs: None, ..observed.clone() }).action, None);
+    job(&mut observed).state = failing(false);
+    assert_eq!(pass(&mut observed), None);
+    assert_eq!(condition(&observed, Kind::RestoreFailed), Some((Truth::True, "JobFails")));
+
+    job(&mut observed).state = JobState::Probed { found: false };
+    assert_eq!(pass(&mut observed).unwrap().name(), "create-claim");
+    job(&mut observed).outdated = true;
+    assert_eq!(passes(&mut observed), ["delete-job", "create-job"], "a corrected place is asked again");
+
+    job(&mut observed).state = JobState::Probed { found: true };
+    assert_eq!(pass(&mut observed), Some(Action::RecordRestore { nodes: nodes(&[1, 2, 3]) }));
+}
+
+#[test]
+fn a_cluster_that_has_found_no_backup_starts_and_says_so() {
+    let mut probed = probing();
+    job(&mut probed).state = JobState::Probed { found: false };
+    let mut world = World::new(3);
+    (world.spec, world.recorded) = (probed.spec, probed.recorded);
+    for _ in 0..STEPS {
+        world.goes_on();
+        let mut observed = Observed { jobs: probed.jobs.clone(), ..world.observe() };
+        if observed.recorded.bootstrapped {
+            assert_eq!(condition(&observed, Kind::RestoreFailed), Some((Truth::False, "NoBackup")));
+            return;
+        }
+        match pass(&mut observed) {
+            Some(action) if !action.is_recorded() => world.perform(&action).unwrap(),
+            _ => world.recorded = observed.recorded,
+        }
+    }
+    unreachable!("the cluster must start");
+}
+
 #[test]
 fn a_cancelled_restore_releases_its_nodes_and_waits() {
     let mut observed = restoring();

@@ -7,18 +7,20 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use crate::{
-    chance, decommissions, layout, modes, objects, passes, ranges, regions, replace, size, tolerance, trust,
-    volumes, zones,
+    chance, decommissions, founding, layout, modes, objects, passes, ranges, regions, replace, size,
+    tolerance, trust, volumes, zones,
 };
 
 /// Maximum number of random cases to find a planted bug.
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 90] = [
+const BY_RULES: [(Canary, fn()); 92] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
+    (Canary::FailedProbeFindsNothing, founding::a_cluster_starts_empty_only_if_its_place_has_no_backup),
+    (Canary::OutdatedProbeBelieved, founding::a_cluster_starts_empty_only_if_its_place_has_no_backup),
     (Canary::UsedVolumeIsLost, passes::a_member_that_answers_has_not_lost_its_volume),
     (Canary::SilenceForgotten, passes::silence_adds_up_across_leaders),
     (Canary::LeaderlessForgotten, passes::the_time_without_a_leader_counts_from_the_last_one),
