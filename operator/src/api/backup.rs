@@ -35,6 +35,13 @@ pub struct KvBackupSpec {
     /// The bucket to write to.
     pub place: Place,
 
+    /// This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+    /// from. The condition Ready names the id when it is needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(validation = id_rule("besideOthers"))]
+    pub beside_others: Option<String>,
+
     /// What to take.
     #[serde(default, rename = "type")]
     pub kind: BackupKind,
@@ -43,6 +50,12 @@ pub struct KvBackupSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rate_rule())]
     pub bytes_per_second: Option<u64>,
+}
+
+/// Returns the rule for a field with the id of a cluster.
+pub(super) fn id_rule(field: &str) -> kube::core::Rule {
+    let message = format!("{field} must be the id of a cluster: 32 hexadecimal digits in lower case");
+    kube::core::Rule::new("self.matches('^[0-9a-f]{32}$')").message(message.as_str())
 }
 
 /// Returns the rule for the rate of a backup.

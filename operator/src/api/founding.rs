@@ -5,6 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::backup::id_rule;
 use super::place::Place;
 
 /// The backup that a new cluster starts from.
@@ -14,18 +15,25 @@ pub struct RestoreFrom {
     /// The bucket with the backup.
     pub place: Place,
 
+    /// Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
+    /// disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub if_exists: bool,
+
     /// The state to restore: `latest` (the default), a time such as `2026-03-01T09:30:00Z`, or a timestamp in quotes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[x_kube(
         validation = Rule::new(
-            "self.matches('^(latest|[0-9]{17,20}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[-+][0-9:]+))$')"
+            // kvctl reads the times that programs print. This only catches the usual mistake, a missing zone.
+            "self.trim().matches('(?i)^(latest|[0-9]{17,20})$|[0-9]:[0-9]{2}[0-9:.,]* *([AP]M )?(Z|UT|GMT|[-+][0-9])')"
         )
         .message("restoreFrom.at must be latest, a timestamp, or a time with its zone, as in 2026-03-01T09:30:00Z")
     )]
     pub at: Option<String>,
 
-    /// The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id.
+    /// The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+    /// default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub cluster: Option<String>,
@@ -45,6 +53,22 @@ pub struct RestoreFrom {
     #[schemars(length(max = 20))]
     #[x_kube(validation = Rule::new("self.matches('^[0-9]+$')").message("restoreFrom.clockAbove must be a timestamp"))]
     pub clock_above: Option<String>,
+
+    /// Id of a later cluster of this name whose data is given up. A restore stops and names this id if `at`, `layer` or
+    /// `cluster` would leave out such a cluster, as they do if they were meant for an earlier restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(validation = id_rule("restoreFrom.discard"))]
+    pub discard: Option<String>,
+}
+
+impl RestoreFrom {
+    /// Whether the cluster starts empty if the place has no backup of it.
+    #[must_use]
+    pub fn may_find_nothing(&self) -> bool {
+        let is_latest = self.at.as_ref().is_none_or(|at| at.trim().eq_ignore_ascii_case("latest"));
+        self.if_exists && is_latest && self.layer.is_none()
+    }
 }
 
 /// The restore that the cluster started from.
@@ -54,6 +78,9 @@ pub struct RestoreStatus {
     /// The members that it was loaded into.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<u64>,
+    /// Whether the cluster has started empty, because the place had no backup of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub found_no_backup: bool,
     /// Id of the cluster that was backed up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_cluster_id: Option<String>,

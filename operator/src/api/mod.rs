@@ -25,7 +25,7 @@ pub use pods::PullPolicy;
 pub use raft::{RaftTimings, ReadMode};
 pub use ranges::RangesStatus;
 pub use regions::RegionRule;
-pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus};
+pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus, LastRun};
 pub use security::{AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TlsMode};
 pub use spec::{KvCluster, KvClusterSpec};
 pub use sql::Sql;

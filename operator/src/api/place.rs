@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials")
-        .message("place needs credentialsSecret, or machineCredentials: true")
+        .message("place needs credentialsSecret, or machineCredentials: true"),
+    validation = Rule::new("!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)")
+        .message("set either place.keySecret or place.unencrypted")
 )]
 pub struct Place {
     /// `s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.
@@ -28,13 +30,22 @@ pub struct Place {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub machine_credentials: bool,
 
-    /// ServiceAccount of the pods, for `machineCredentials`.
+    /// ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
 
-    /// Secret whose entry `keys` is the key file of an encrypted backup.
+    /// Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub key_secret: Option<String>,
+
+    /// Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unencrypted: bool,
+
+    /// Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub ca_secret: Option<String>,
 }

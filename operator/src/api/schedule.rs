@@ -2,9 +2,10 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::backup::{Interval, rate_rule};
+use super::backup::{Interval, id_rule, rate_rule};
 use super::place::Place;
 
 /// When to take backups, and how long to keep them.
@@ -42,15 +43,22 @@ pub struct KvBackupScheduleSpec {
     /// The bucket to write to.
     pub place: Place,
 
-    /// When to take a full copy: five cron fields in UTC, as in `0 2 * * 0`.
+    /// This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+    /// from. The condition Ready names the id when it is needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(validation = id_rule("besideOthers"))]
+    pub beside_others: Option<String>,
+
+    /// When to take a full copy: a CronJob's schedule in UTC, as in `0 2 * * 0` or `@weekly`.
     #[schemars(length(max = 128))]
-    #[x_kube(validation = cron_rule())]
+    #[x_kube(validation = cron_rule(), validation = date_rule())]
     pub bases: String,
 
     /// When to take the changes, at least twice a day. Default: `30 * * * *`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
-    #[x_kube(validation = cron_rule())]
+    #[x_kube(validation = cron_rule(), validation = date_rule())]
     pub changes: Option<String>,
 
     /// Takes the changes every 10 s instead, in a Deployment. The status follows every 5 minutes.
@@ -60,10 +68,11 @@ pub struct KvBackupScheduleSpec {
     /// When to prove the newest base by a trial restore. Default: never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
-    #[x_kube(validation = cron_rule())]
+    #[x_kube(validation = cron_rule(), validation = date_rule())]
     pub trials: Option<String>,
 
-    /// How long every moment stays restorable, as in `30d`. Default: for ever.
+    /// How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
+    /// that share a place all follow the longest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(
@@ -78,27 +87,43 @@ pub struct KvBackupScheduleSpec {
     #[x_kube(validation = rate_rule())]
     pub bytes_per_second: Option<u64>,
 
-    /// Age of the newest restorable moment at which an alert fires. Default: `3h`, or `30m` with `log`.
+    /// Age of the newest restorable moment at which Ready turns false and an alert fires. Default: 2 hours more than
+    /// the longest pause between runs and at least `3h`, or `30m` with `log`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = age_rule())]
     pub max_age: Option<String>,
 
-    /// Age of the last successful trial at which an alert fires. Default: `8d`.
+    /// Age of the last successful trial at which an alert fires. Default: a day more than the longest pause between
+    /// trials, and at least `8d`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = age_rule())]
     pub max_trial_age: Option<String>,
 
-    /// Starts no more runs, and stops the log. A pause of more than a day leaves a gap.
+    /// Starts no more runs, and stops the log. A pause of more than three days leaves a gap.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
 }
 
-/// Kubernetes checks the values of the fields when it gets the CronJob.
+/// The operator checks the values of the fields.
 fn cron_rule() -> kube::core::Rule {
-    kube::core::Rule::new("self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')")
-        .message("a schedule needs five cron fields (minute, hour, day, month, weekday), as in \"0 2 * * *\"")
+    let macros = "@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)";
+    let fields = "[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4}";
+    kube::core::Rule::new(format!("self.trim().matches('^({macros}|{fields})$')")).message(
+        "a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in \"0 2 * * *\", or a \
+         macro such as @daily",
+    )
+}
+
+/// Refuses the days that their months lack, as people write them. The operator finds the other spellings.
+fn date_rule() -> kube::core::Rule {
+    let (gap, short) = ("[[:space:]]+", "0?[2469]|11|feb|apr|jun|sep|nov");
+    let dates = format!("3[01]([-,]3[01])*{gap}(0?2|feb)|31{gap}({short})(,({short}))*");
+    kube::core::Rule::new(format!(
+        "!self.trim().matches('(?i)^([^[:space:]]+{gap}){{2}}({dates}){gap}[*?]$')"
+    ))
+    .message("a schedule must not name a day that its months do not have, because it would never run")
 }
 
 fn age_rule() -> kube::core::Rule {
@@ -110,7 +135,7 @@ fn age_rule() -> kube::core::Rule {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct KvBackupScheduleStatus {
-    /// Ready says whether there is a backup and the last runs have succeeded, or why not.
+    /// Ready says whether this cluster has a recent backup and the last runs have succeeded, or why not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -119,7 +144,15 @@ pub struct KvBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
 
-    /// When it was read.
+    /// The id of the cluster that they describe. A restore or a recovery gives the cluster a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_id: Option<String>,
+
+    /// When the place or the cluster last changed, so that the earlier backups no longer counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+
+    /// When the place was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_at: Option<Time>,
 
@@ -142,4 +175,26 @@ pub struct KvBackupScheduleStatus {
     /// Whether the latest state is ambiguous, as when copies of the cluster have written to the place.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub forked: bool,
+
+    /// How the last attempt of each kind of run has ended, even if its Job is gone.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub last_runs: Vec<LastRun>,
+
+    /// Why the last backup could not delete the layers that are no longer needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prune_error: Option<String>,
+}
+
+/// An attempt of a run.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
+pub struct LastRun {
+    /// Its kind: base, changes, trial or list.
+    pub run: String,
+    /// When it began.
+    pub started: Time,
+    /// A hash of its settings. A run that has failed is repeated at once when they change.
+    pub inputs: String,
+    /// Why it has failed. Absent if it has succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
 }

@@ -4,11 +4,17 @@
 //!   once      a pass over a KvBackup
 //!   schedule  a pass over a KvBackupSchedule
 //!   runs      the CronJobs and the Deployment of a schedule
+//!   owned     reads and maintains these objects
 //!   findings  what their pods have found, for the status
+//!   ages      how old backups may be, and how long they are kept
+//!   cron      how often the times of a run come
 //! ```
 
+mod ages;
+mod cron;
 mod findings;
 pub mod once;
+mod owned;
 pub mod runs;
 pub mod schedule;
 
@@ -35,11 +41,15 @@ use crate::live::{MANAGER, Object};
 use crate::metrics::ClusterKey;
 use crate::objects::names::{self, PEER_PORT};
 use crate::status;
+use crate::workers::{OLD_IMAGE, backup_name};
 
 /// Pause between passes over an object that is not finished. Nothing but the object itself is watched.
 const BETWEEN_PASSES: Duration = Duration::from_secs(10);
 /// The most passes at a time, for each resource.
 const CONCURRENCY: u16 = 4;
+/// The flag that lets a cluster begin beside the backups of an unrelated one. kvctl names it when it refuses to.
+const BESIDE_OTHERS: &str = "--beside-others";
+const DECISION_NEEDED: &str = "DecisionNeeded";
 
 /// Manages both resources in `scope`, or in all namespaces. The operator works without their definitions, and their
 /// watches then keep retrying.
@@ -106,16 +116,49 @@ fn cluster(context: &Context, of: &impl Resource, name: &str) -> Result<KvCluste
     }
 }
 
+/// Returns the id under which a cluster is backed up. A restore or a recovery changes it.
+fn id_of(cluster: &KvCluster) -> Option<String> {
+    status::recorded(cluster).id_of_nodes().map(ToString::to_string)
+}
+
+/// Returns the state if a run has failed because it would put the cluster with this id beside the real data.
+fn decision(why: &str, id: &str) -> Option<State> {
+    let message = format!(
+        "nothing is backed up, because the place has backups of an earlier cluster of this name, and this cluster was \
+         not restored from the latest of them. To get that data back, delete this KvCluster and its volume claims, and \
+         create it with spec.restoreFrom. To keep this cluster instead, choose another place, or set \
+         spec.besideOthers to \"{id}\""
+    );
+    (why.contains(BESIDE_OTHERS) && !why.contains(OLD_IMAGE)).then_some(State(DECISION_NEEDED, message))
+}
+
+/// Whether the user has chosen to keep this cluster although the place has a later or unrelated one of its name.
+fn may_begin_beside(cluster: &KvCluster, place: &Place, chosen: Option<&str>) -> bool {
+    let is_restored = status::recorded(cluster).founding.restored.is_some();
+    let from = cluster.spec.restore_from.as_ref().filter(|from| is_restored && from.place.url == place.url);
+    // Both choices name a cluster, so that they do not count for the next one if they stay in a manifest.
+    chosen.is_some_and(|chosen| id_of(cluster).as_deref() == Some(chosen))
+        || from.is_some_and(|from| from.discard.is_some())
+}
+
 /// Returns the arguments that take a backup of a cluster, with further `flags`.
-fn take(cluster: &KvCluster, place: &Place, rate: Option<u64>, flags: &[&str]) -> Vec<String> {
+fn take(
+    cluster: &KvCluster,
+    place: &Place,
+    rate: Option<u64>,
+    beside_others: Option<&str>,
+    flags: &[&str],
+) -> Vec<String> {
     let mut arguments = vec![
         "backup".to_owned(),
         place.url.clone(),
-        format!("--name={}/{}", cluster.namespace().unwrap_or_default(), cluster.name_any()),
+        format!("--name={}", backup_name(cluster)),
         format!("--endpoints={}:{}", names::service_host(cluster), names::CLIENT_PORT),
         format!("--admin-endpoint={}:{PEER_PORT}", names::peers_host(cluster)),
     ];
     arguments.extend(rate.map(|rate| format!("--bytes-per-second={rate}")));
+    arguments.extend(place.unencrypted.then(|| "--unencrypted".to_owned()));
+    arguments.extend(may_begin_beside(cluster, place, beside_others).then(|| BESIDE_OTHERS.to_owned()));
     arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
     arguments
 }

@@ -5,7 +5,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::runtime::controller::Action as Next;
 use kube::{Resource, ResourceExt};
 
-use super::{BETWEEN_PASSES, State, cluster, take, write_status};
+use super::{BETWEEN_PASSES, State, cluster, decision, id_of, take, write_status};
 use crate::api::{BackupKind, KvBackup, KvBackupStatus, KvCluster};
 use crate::controller::Context;
 use crate::error::Error;
@@ -58,12 +58,13 @@ pub fn job(cluster: &KvCluster, backup: &KvBackup, platform: Platform) -> Job {
         BackupKind::Base => &["--base"],
         BackupKind::Changes => &[],
     };
-    let arguments = take(cluster, &spec.place, spec.bytes_per_second, flags);
-    let worker =
-        Worker { cluster, platform, arguments, place: Some(&spec.place), certificate: secret_name(&name) };
+    let arguments = take(cluster, &spec.place, spec.bytes_per_second, spec.beside_others.as_deref(), flags);
+    let (place, certificate) = (Some(&spec.place), Some(secret_name(&name)));
+    let worker = Worker { cluster, platform, arguments, variables: &[], place, certificate };
+    let template = worker.template("Never", workers::pod_labels(cluster));
     let mut metadata = metadata::free(cluster, name, labels::of_worker(cluster));
     metadata.owner_references = workers::controller(backup);
-    Job { metadata, spec: Some(workers::job_spec(worker.template("Never", &[]))), status: None }
+    Job { metadata, spec: Some(workers::job_spec(template)), status: None }
 }
 
 async fn run(live: Live<'_>, backup: &KvBackup, status: &mut KvBackupStatus) -> Result<State, Error> {
@@ -76,18 +77,29 @@ async fn run(live: Live<'_>, backup: &KvBackup, status: &mut KvBackupStatus) -> 
     };
     let pods = workers::pods_of(live, &job).await?;
     let outcomes = pods.iter().rev().map(|pod| Outcome::of(pod, Timestamp::now()));
-    let outcome = outcomes.into_iter().find(|outcome| *outcome != Outcome::Running);
+    let mut outcome = outcomes.into_iter().find(|outcome| *outcome != Outcome::Running);
+    if pods.is_empty() {
+        let refusal = workers::refusal(live.kube, &job, Timestamp::now()).await;
+        outcome = refusal.map(|why| Outcome::Failed { why, refused: false });
+    }
+    let explained = |why: String| {
+        decision(&why, &id_of(live.cluster).unwrap_or_default()).map_or(why, |State(_, advice)| advice)
+    };
     let state = match (outcome, workers::has_ended(&job)) {
         (Some(Outcome::Succeeded(summary, _)), _) => {
             (status.cluster_id, status.restorable) = (summary.cluster_id, summary.restorable);
             State(COMPLETE, "the backup is complete".to_owned())
         }
-        (Some(Outcome::Failed { why, .. }), true) => State(FAILED, format!("Job {name} has given up: {why}")),
+        (Some(Outcome::Failed { why, .. }), true) => {
+            State(FAILED, format!("Job {name} has given up: {}", explained(why)))
+        }
         (_, true) if workers::has_failed(&job) => State(FAILED, format!("Job {name} has given up")),
         (_, true) => {
             State(COMPLETE, "the backup is complete, but its pod is gone with the summary".to_owned())
         }
-        (Some(Outcome::Failed { why, .. }), false) => State("Retrying", format!("Job {name} fails: {why}")),
+        (Some(Outcome::Failed { why, .. }), false) => {
+            State("Retrying", format!("Job {name} fails: {}", explained(why)))
+        }
         (_, false) => State("Running", format!("Job {name} takes the backup")),
     };
     match state.0 {

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy};
-use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, JobTemplateSpec};
+use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, Job, JobSpec, JobTemplateSpec};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use kube::ResourceExt;
 use kube::api::ObjectMeta;
 use serde::Serialize;
 
-use super::take;
-use crate::api::{KvBackupSchedule, KvCluster};
+use super::{id_of, take};
+use crate::api::{KvBackupSchedule, KvBackupScheduleStatus, KvCluster};
 use crate::objects::{Platform, annotations, labels, metadata};
 use crate::workers::{self, Worker, hash, secret_name};
 
@@ -18,6 +18,13 @@ use crate::workers::{self, Worker, hash, secret_name};
 const HOURLY: &str = "30 * * * *";
 /// The log never ends with a summary, so its place is listed.
 const LISTINGS: &str = "*/5 * * * *";
+/// The name under which kvctl records the retention in the place. All schedules use the same one, so that a shorter
+/// `keepFor` replaces the record at once.
+const RETENTION_RECORD: (&str, &str) = ("KVCTL_SCHEDULE", "kubernetes");
+/// How long a Job stays after its end, unless a CronJob owns it.
+const JOB_SECONDS: i32 = 86_400;
+/// Such a Job tries for about ten minutes, because a cluster that was just recovered may not serve yet.
+const RETRIES: i32 = 6;
 
 /// A kind of run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +57,12 @@ impl Run {
         }
     }
 
+    /// Returns the run with this label.
+    #[must_use]
+    pub fn labelled(label: &str) -> Option<Self> {
+        Self::TIMED.into_iter().chain([Self::Log]).find(|run| run.label() == label)
+    }
+
     /// Returns the name of its CronJob or Deployment.
     #[must_use]
     pub fn name(self, schedule: &KvBackupSchedule) -> String {
@@ -70,6 +83,39 @@ impl Run {
     }
 }
 
+/// What the labels and annotations of a pod, or of its template, say about its run.
+#[derive(Clone, Copy)]
+pub(super) struct Mark<'a> {
+    pub run: Run,
+    /// The hash of what it was made from.
+    pub inputs: &'a str,
+    place: Option<&'a String>,
+    cluster_id: Option<&'a String>,
+}
+
+impl<'a> Mark<'a> {
+    pub fn of(pod: &'a ObjectMeta) -> Option<Self> {
+        let noted = |key: &str| pod.annotations.as_ref()?.get(key);
+        Some(Self {
+            run: Run::labelled(pod.labels.as_ref()?.get(labels::RUN)?)?,
+            inputs: noted(annotations::INPUTS).map_or("", String::as_str),
+            place: noted(annotations::PLACE),
+            cluster_id: noted(annotations::BACKED_UP),
+        })
+    }
+
+    pub fn of_job(job: &'a Job) -> Option<Self> {
+        Self::of(job.spec.as_ref()?.template.metadata.as_ref()?)
+    }
+
+    /// Whether the run is about the place and the cluster of a status. `backed_up`: the cluster that it has reached, which
+    /// may have replaced the one that it was made for.
+    pub fn is_about(self, status: &KvBackupScheduleStatus, backed_up: Option<&String>) -> bool {
+        let id = backed_up.or(self.cluster_id);
+        self.place == status.place.as_ref() && id.is_some() && id == status.cluster_id.as_ref()
+    }
+}
+
 /// Makes the objects of a schedule.
 #[derive(Clone, Copy, Debug)]
 pub struct Runs<'a> {
@@ -77,6 +123,8 @@ pub struct Runs<'a> {
     pub cluster: &'a KvCluster,
     /// The schedule.
     pub schedule: &'a KvBackupSchedule,
+    /// How long backups are kept. `None`: for ever.
+    pub keep_for: Option<&'a str>,
     /// The platform.
     pub platform: Platform,
 }
@@ -90,13 +138,13 @@ impl Runs<'_> {
 
     fn arguments(self, run: Run) -> Vec<String> {
         let spec = &self.schedule.spec;
-        let keep_for = spec.keep_for.as_ref().map(|time| format!("--keep-for={time}"));
+        let keep_for = self.keep_for.map(|time| format!("--keep-for={time}"));
         let take = |flag: Option<&str>| {
             let flags: Vec<&str> = flag.into_iter().chain(keep_for.as_deref()).collect();
-            take(self.cluster, &spec.place, spec.bytes_per_second, &flags)
+            take(self.cluster, &spec.place, spec.bytes_per_second, spec.beside_others.as_deref(), &flags)
         };
         // By its id, because an earlier cluster of this name may have written to the same place.
-        let id = crate::status::recorded(self.cluster).id_of_nodes().map(|id| format!("--cluster={id}"));
+        let id = id_of(self.cluster).map(|id| format!("--cluster={id}"));
         let read =
             |command: &str| ["backup", command, &spec.place.url].map(str::to_owned).into_iter().chain(id);
         match run {
@@ -108,20 +156,61 @@ impl Runs<'_> {
         }
     }
 
-    /// Returns the template of the pods of a run. Its annotations tell their place, and whether they are outdated.
+    /// Returns the template of the pods of a run. Its annotations tell their place and their cluster, and whether they
+    /// are outdated.
     #[must_use]
     pub fn template(self, run: Run) -> PodTemplateSpec {
-        let Self { cluster, schedule, platform } = self;
-        let (place, uid) = (&schedule.spec.place, schedule.uid().unwrap_or_default());
-        let arguments = self.arguments(run);
-        let worker =
-            Worker { cluster, platform, arguments, place: Some(place), certificate: self.certificate() };
-        let restart = if run == Run::Log { "Always" } else { "Never" };
-        let mut template = worker.template(restart, &[(labels::SCHEDULE, &uid), (labels::RUN, run.label())]);
-        let noted = [(annotations::INPUTS, hash(&template)), (annotations::PLACE, place.url.clone())];
+        let Self { cluster, schedule, platform, .. } = self;
+        let place = &schedule.spec.place;
+        let worker = Worker {
+            cluster,
+            platform,
+            arguments: self.arguments(run),
+            variables: &[RETENTION_RECORD],
+            place: Some(place),
+            certificate: Some(self.certificate()),
+        };
+        let mut template =
+            worker.template(if run == Run::Log { "Always" } else { "Never" }, self.selected(run));
+        let id = id_of(cluster).unwrap_or_default();
+        let noted = [
+            (annotations::INPUTS, hash(&(&template, &id))),
+            (annotations::PLACE, place.url.clone()),
+            (annotations::BACKED_UP, id),
+        ];
         let noted = BTreeMap::from(noted.map(|(key, value)| (key.to_owned(), value)));
         template.metadata.get_or_insert_default().annotations = Some(noted);
         template
+    }
+
+    /// Returns the labels that select the pods of a run. A Deployment cannot change them.
+    fn selected(self, run: Run) -> BTreeMap<String, String> {
+        let own =
+            [(labels::SCHEDULE, self.schedule.uid().unwrap_or_default()), (labels::RUN, run.label().into())];
+        workers::pod_labels(self.cluster)
+            .into_iter()
+            .chain(own.map(|(key, value)| (key.into(), value)))
+            .collect()
+    }
+
+    /// Returns the hash of what the pods of a run are made from.
+    pub(super) fn inputs(self, run: Run) -> String {
+        let noted = self.template(run).metadata.and_then(|metadata| metadata.annotations);
+        noted.and_then(|mut noted| noted.remove(annotations::INPUTS)).unwrap_or_default()
+    }
+
+    /// Returns a Job that starts a run at once. It is named after its inputs, so it exists only once for these.
+    pub(super) fn job(self, run: Run) -> Job {
+        let name = format!("{}-{:.8}", run.name(self.schedule), self.inputs(run));
+        let mut metadata = metadata::free(self.cluster, name, self.selected(run));
+        metadata.owner_references = workers::controller(self.schedule);
+        let spec = JobSpec {
+            template: self.template(run),
+            backoff_limit: Some(RETRIES),
+            ttl_seconds_after_finished: Some(JOB_SECONDS),
+            ..JobSpec::default()
+        };
+        Job { metadata, spec: Some(spec), status: None }
     }
 
     fn metadata(self, run: Run, spec: &impl Serialize) -> ObjectMeta {
@@ -160,7 +249,7 @@ impl Runs<'_> {
         let template = self.template(Run::Log);
         let spec = DeploymentSpec {
             replicas: Some(1),
-            selector: labels::selector(template.metadata.as_ref()?.labels.clone()?),
+            selector: labels::selector(self.selected(Run::Log)),
             // Two would contend for the bookmark.
             strategy: Some(DeploymentStrategy { type_: Some("Recreate".into()), rolling_update: None }),
             revision_history_limit: Some(0),

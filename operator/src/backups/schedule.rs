@@ -1,174 +1,155 @@
 //! A pass over a KvBackupSchedule.
 
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::runtime::controller::Action as Next;
 use kube::{Resource, ResourceExt};
 
+use super::cron::longest_pause;
+use super::owned::Owned;
 use super::runs::{Run, Runs};
-use super::{BETWEEN_PASSES, State, cluster, findings, write_status};
+use super::{BETWEEN_PASSES, DECISION_NEEDED, State, ages, cluster, decision, findings, id_of, write_status};
 use crate::api::{KvBackupSchedule, KvBackupScheduleStatus};
 use crate::controller::Context;
 use crate::error::Error;
-use crate::kubernetes::Kube;
-use crate::live::{Live, MANAGER, Object, described};
-use crate::metrics::{ClusterKey, ScheduleSample};
-use crate::objects::{annotations, labels};
-use crate::security::worker;
-use crate::workers;
+use crate::metrics::ClusterKey;
 
 const RUNNING: &str = "Running";
+const PRUNE_FAILS: &str = "PruneFails";
 const FAILING: &str = "RunFails";
+const OVERDUE: &str = "BackupOld";
+/// The log stores a layer every 10 s. If a listing finds none of this age, the log is stuck.
+const LOG_LAG_SECONDS: i64 = 180;
 
 /// Maintains the runs of a schedule, and reports what they have found.
 ///
 /// # Errors
 /// Fails if the API server cannot be reached.
 pub async fn pass(schedule: &KvBackupSchedule, context: &Context) -> Result<Next, Error> {
+    pass_at(schedule, context, Timestamp::now()).await
+}
+
+/// Runs a [`pass`] as if it were this time.
+///
+/// # Errors
+/// Fails if the API server cannot be reached.
+pub async fn pass_at(schedule: &KvBackupSchedule, context: &Context, now: Timestamp) -> Result<Next, Error> {
     if schedule.metadata.deletion_timestamp.is_some() {
         return Ok(Next::requeue(BETWEEN_PASSES));
     }
-    let (before, place) = (schedule.status.clone().unwrap_or_default(), &schedule.spec.place.url);
-    let mut status = match before.place.as_ref() == Some(place) {
-        true => before.clone(),
-        false => KvBackupScheduleStatus { place: Some(place.clone()), ..Default::default() },
-    };
+    let (before, cluster) =
+        (schedule.status.clone().unwrap_or_default(), cluster(context, schedule, &schedule.spec.cluster));
+    // Without a cluster, the status goes on telling what can be restored of the last one.
+    let id = cluster.as_ref().map_or_else(|_| before.cluster_id.clone(), id_of);
+    let mut status = carried_over(&before, &schedule.spec.place.url, id, now);
     let owned = Owned { kube: &context.kube, schedule };
-    let pods = owned.pods().await?;
-    let here = pods.iter().filter(|pod| pod.annotations().get(annotations::PLACE) == Some(place));
-    let failure = findings::add(&mut status, schedule, &Vec::from_iter(here.cloned()), Timestamp::now());
+    let started = owned.started().await?;
+    findings::add(&mut status, owned, &started, now).await;
+    let log_failure = owned.log_refusal().await?.or_else(|| findings::log_failure(&status, &started, now));
     let key = ClusterKey::new(&schedule.namespace().unwrap_or_default(), &schedule.name_any());
-    context.metrics.schedules().set(key, sample(schedule, &status));
+    context.metrics.schedules().set(key, ages::sample(schedule, &status));
 
-    let cluster = cluster(context, schedule, &schedule.spec.cluster);
-    let runs =
-        cluster.as_ref().ok().map(|cluster| Runs { cluster, schedule, platform: context.kube.platform() });
-    let state = match (owned.maintain(runs, &pods).await, cluster, failure) {
+    let all = owned.schedules().await?;
+    let (keeper, platform) = (ages::keeper(schedule, &all), context.kube.platform());
+    let keep_for = keeper.spec.keep_for.as_deref();
+    let runs = cluster.as_ref().ok().map(|cluster| Runs { cluster, schedule, keep_for, platform });
+    let maintained = owned.maintain(runs, &started, &status).await;
+    let state = match (maintained, wrong_times(schedule), cluster) {
         (Err(error), ..) if error.is_race() => return Err(error),
         (Err(error), ..) => State("Blocked", error.to_string()),
-        (_, Err(waiting), _) => waiting,
+        (_, Some(why), _) => State("Blocked", why),
+        (.., Err(waiting)) => waiting,
         _ if schedule.spec.suspend => State("Suspended", "spec.suspend is set".to_owned()),
-        (_, _, Some(failure)) => State(FAILING, failure),
-        _ if status.forked => {
-            State("Forked", "the latest state is ambiguous: see `kvctl backup list`".to_owned())
-        }
-        _ if status.newest.is_none() => State("NoBackupYet", "waiting for the first run".to_owned()),
-        _ => State(RUNNING, "the last runs have succeeded".to_owned()),
+        _ => failing(schedule, &status, log_failure)
+            .or_else(|| lacking(schedule, &status, now))
+            .unwrap_or_else(|| running(schedule, &status, keeper)),
     };
-    let is_news = state.0 == FAILING && before.conditions.iter().all(|ready| ready.reason != FAILING);
-    let (is_ready, failure) = (state.0 == RUNNING, is_news.then(|| state.1.clone()));
+    let is_news = [FAILING, DECISION_NEEDED, OVERDUE, PRUNE_FAILS].contains(&state.0)
+        && before.conditions.iter().all(|ready| ready.reason != state.0);
+    let (is_ready, warning) = ([RUNNING, PRUNE_FAILS].contains(&state.0), is_news.then(|| state.1.clone()));
     status.conditions = state.conditions(is_ready, schedule, &before.conditions);
     if status != before {
         write_status(context, schedule, &status).await?;
     }
-    if let Some(failure) = failure {
-        context.events.warning(&schedule.object_ref(&()), "BackupFailed", &failure).await;
+    if let Some(warning) = warning {
+        context.events.warning(&schedule.object_ref(&()), "BackupFailed", &warning).await;
     }
     Ok(Next::requeue(BETWEEN_PASSES))
 }
 
-/// The objects of a schedule.
-#[derive(Clone, Copy)]
-struct Owned<'a> {
-    kube: &'a Kube,
-    schedule: &'a KvBackupSchedule,
+/// Returns what still holds of a status. The backups of another cluster, or in another place, do not count.
+fn carried_over(
+    before: &KvBackupScheduleStatus,
+    place: &str,
+    cluster_id: Option<String>,
+    now: Timestamp,
+) -> KvBackupScheduleStatus {
+    if before.place.as_deref() == Some(place) && before.cluster_id == cluster_id {
+        return before.clone();
+    }
+    // Changes that never lead to a backup must not put off the alert again and again.
+    let since = before.newest.as_ref().map(|_| findings::whole(Time(now))).or_else(|| before.since.clone());
+    KvBackupScheduleStatus { place: Some(place.to_owned()), cluster_id, since, ..Default::default() }
 }
 
-impl Owned<'_> {
-    fn api<K: Object>(self) -> Api<K> {
-        Api::namespaced(self.kube.client(), &self.schedule.namespace().unwrap_or_default())
-    }
-
-    /// Returns the pods of all runs, oldest first.
-    async fn pods(self) -> Result<Vec<Pod>, Error> {
-        let selector = format!("{}={}", labels::SCHEDULE, self.schedule.uid().unwrap_or_default());
-        let (api, selected) = (self.api::<Pod>(), ListParams::default().labels(&selector));
-        let mut pods = self.kube.read("list pods", api.list(&selected)).await?.items;
-        pods.retain(|pod| pod.metadata.deletion_timestamp.is_none());
-        pods.sort_by_key(ResourceExt::creation_timestamp);
-        Ok(pods)
-    }
-
-    /// Maintains all objects, even if some are refused. Without a cluster there are none.
-    async fn maintain(self, runs: Option<Runs<'_>>, pods: &[Pod]) -> Result<(), Error> {
-        let mut kept = Ok(());
-        if let Some(runs) = runs {
-            let live = Live { kube: self.kube, cluster: runs.cluster };
-            kept = worker::certify(live, &runs.certificate(), self.schedule).await;
-        }
-        for run in Run::TIMED {
-            kept = kept.and(self.keep::<CronJob>(run, runs.and_then(|runs| runs.cron_job(run))).await);
-        }
-        kept = kept.and(self.keep::<Deployment>(Run::Log, runs.and_then(Runs::log)).await);
-        for pod in pods {
-            kept = kept.and(self.unblock(runs, pod).await);
-        }
-        kept
-    }
-
-    async fn keep<K: Object>(self, run: Run, wanted: Option<K>) -> Result<(), Error> {
-        let (api, name) = (self.api::<K>(), run.name(self.schedule));
-        let found = self.kube.read("read again", api.get_opt(&name)).await?;
-        let is_foreign = found.as_ref().is_some_and(|found| !workers::owns(self.schedule, found));
-        let inputs = |object: &K| object.annotations().get(annotations::INPUTS).cloned();
-        match (found, wanted) {
-            (_, Some(_)) if is_foreign => Err(Error::NameTaken { what: described::<K>(&name) }),
-            (found, Some(wanted)) if found.as_ref().and_then(inputs) != inputs(&wanted) => {
-                let (parameters, patch) = (PatchParams::apply(MANAGER).force(), Patch::Apply(wanted));
-                self.kube.change("apply", api.patch(&name, &parameters, &patch)).await.map(drop)
-            }
-            (Some(found), None) if !is_foreign => self.delete::<K>(&name, found.uid()).await,
-            _ => Ok(()),
-        }
-    }
-
-    /// Deletes the Job of an outdated pod that has not started. It may wait for ever, as for a misspelt Secret, and no
-    /// other run of its kind would begin.
-    async fn unblock(self, runs: Option<Runs<'_>>, pod: &Pod) -> Result<(), Error> {
-        let is_pending = pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
-        let job = pod.owner_references().iter().find(|owner| owner.kind == Job::kind(&()));
-        let (Some(runs), Some(run), Some(job), true) = (runs, findings::run_of(pod), job, is_pending) else {
-            return Ok(());
-        };
-        let wanted =
-            runs.template(run).metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
-        if wanted.get(annotations::INPUTS) == pod.annotations().get(annotations::INPUTS) {
-            return Ok(());
-        }
-        self.delete::<Job>(&job.name, Some(job.uid.clone())).await
-    }
-
-    async fn delete<K: Object>(self, name: &str, uid: Option<String>) -> Result<(), Error> {
-        let parameters =
-            DeleteParams::background().preconditions(Preconditions { uid, resource_version: None });
-        self.kube.change("delete", self.api::<K>().delete(name, &parameters)).await.map(drop)
-    }
+fn wrong_times(schedule: &KvBackupSchedule) -> Option<String> {
+    [("bases", Run::Base), ("changes", Run::Changes), ("trials", Run::Trial)].into_iter().find_map(
+        |(field, run)| {
+            let times = run.times(schedule)?;
+            longest_pause(times).err().map(|why| format!("spec.{field} is {times:?}, which {why}"))
+        },
+    )
 }
 
-/// Converts an age such as `8d`, or else the default, to seconds.
-fn seconds(age: Option<&String>, default: i64) -> i64 {
-    let read =
-        |(unit, seconds): (char, i64)| age?.strip_suffix(unit)?.parse::<i64>().ok()?.checked_mul(seconds);
-    [('m', 60), ('h', 3_600), ('d', 86_400)].into_iter().find_map(read).unwrap_or(default)
+/// Returns the state if the last attempt of a run has failed.
+fn failing(
+    schedule: &KvBackupSchedule,
+    status: &KvBackupScheduleStatus,
+    of_log: Option<String>,
+) -> Option<State> {
+    let timed = status.last_runs.iter().filter_map(|last| Some((last.run.as_str(), last.failure.as_ref()?)));
+    let failures = Vec::from_iter(of_log.iter().map(|why| (Run::Log.label(), why)).chain(timed));
+    let id = status.cluster_id.as_deref().unwrap_or_default();
+    failures.iter().find_map(|(_, why)| decision(why, id)).or_else(|| {
+        let (run, why) = failures.first()?;
+        Some(State(FAILING, format!("{}-{run} fails: {why}", schedule.name_any())))
+    })
 }
 
-fn sample(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus) -> ScheduleSample {
-    let spec = &schedule.spec;
-    // What has never succeeded ages from the creation of the schedule on, so that it fires its alert, too.
-    let since = |time: &Option<Time>| {
-        time.as_ref().or(schedule.metadata.creation_timestamp.as_ref()).map_or(0, |time| time.0.as_second())
+/// Returns the state if the cluster has no recent backup that a restore would find.
+fn lacking(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, now: Timestamp) -> Option<State> {
+    let Some(Time(newest)) = status.newest else {
+        return Some(State("NoBackupYet", "the place has no backup of this cluster yet".to_owned()));
     };
-    ScheduleSample {
-        cluster: spec.cluster.clone(),
-        newest: since(&status.newest),
-        max_age: seconds(spec.max_age.as_ref(), if spec.log { 1_800 } else { 3 * 3_600 }),
-        verified: spec.trials.as_ref().map(|_| since(&status.verified)),
-        max_trial_age: spec.trials.as_ref().map(|_| seconds(spec.max_trial_age.as_ref(), 8 * 86_400)),
-        gap: status.last_gap.as_ref().map(|time| time.0.as_second()),
-        forked: status.forked,
+    let age_at = |time: Timestamp| time.as_second() - newest.as_second();
+    let (name, max_age) = (schedule.name_any(), ages::max_age(schedule));
+    if status.forked {
+        Some(State("Forked", "the latest state is ambiguous: see `kvctl backup list`".to_owned()))
+    } else if schedule.spec.log && status.read_at.as_ref().is_some_and(|at| age_at(at.0) > LOG_LAG_SECONDS) {
+        let why =
+            format!("the log has stored nothing since {newest}: see `kubectl logs deployment/{name}-log`");
+        Some(State(OVERDUE, why))
+    } else if age_at(now) > max_age {
+        let why = format!(
+            "the newest backup is from {newest}, more than {} minutes ago: check that the Jobs of {name} start and \
+             end, and that spec.maxAge suits their times",
+            max_age / 60
+        );
+        Some(State(OVERDUE, why))
+    } else {
+        None
     }
+}
+
+fn running(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, keeper: &KvBackupSchedule) -> State {
+    let mut message = "the cluster has a recent backup".to_owned();
+    if let Some(why) = &status.prune_error {
+        return State(PRUNE_FAILS, format!("{message}, but old layers cannot be deleted: {why}"));
+    }
+    if keeper.uid() != schedule.uid() {
+        let other = keeper.name_any();
+        message +=
+            &format!(". It is kept for as long as KvBackupSchedule {other} asks, which shares the place");
+    }
+    State(RUNNING, message)
 }

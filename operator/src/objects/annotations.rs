@@ -33,3 +33,5 @@ pub const INPUTS: &str = "kvcluster.dev/inputs";
 pub const TASK: &str = "kvcluster.dev/task";
 /// On the pods of a KvBackupSchedule: the place that they use.
 pub const PLACE: &str = "kvcluster.dev/place";
+/// On the pods of a KvBackupSchedule: the id of the cluster that they were made for.
+pub const BACKED_UP: &str = "kvcluster.dev/backed-up";

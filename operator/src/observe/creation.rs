@@ -28,7 +28,7 @@ pub async fn check(kube: &Kube, namespace: &str, members: &mut BTreeMap<NodeId, 
             continue;
         }
         let name = set.metadata.name.clone().unwrap_or_default();
-        sight.no_pod = refusal(kube, namespace, &name).await.unwrap_or_else(|error| {
+        sight.no_pod = refusal(kube, namespace, "StatefulSet", &name).await.unwrap_or_else(|error| {
             // The roles of earlier versions do not allow reading events.
             tracing::debug!(%node, %error, "cannot determine why its pod is missing");
             None
@@ -41,9 +41,10 @@ fn wants_pod(set: &StatefulSet) -> bool {
     replicas > 0 && set.metadata.deletion_timestamp.is_none()
 }
 
-async fn refusal(kube: &Kube, namespace: &str, set: &str) -> Result<Option<String>, Error> {
+/// Returns why the object with this kind and name gets no pod, if a recent event tells.
+pub async fn refusal(kube: &Kube, namespace: &str, kind: &str, name: &str) -> Result<Option<String>, Error> {
     let events: Api<Event> = Api::namespaced(kube.client(), namespace);
-    let about = format!("regarding.kind=StatefulSet,regarding.name={set},reason=FailedCreate");
+    let about = format!("regarding.kind={kind},regarding.name={name},reason=FailedCreate");
     let found = kube.read("list events", events.list(&ListParams::default().fields(&about))).await?;
     Ok(latest(&found.items, Timestamp::now()))
 }

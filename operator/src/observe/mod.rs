@@ -1,6 +1,6 @@
 //! Observes a cluster: the objects in the caches, and the reports of the nodes.
 
-mod creation;
+pub(crate) mod creation;
 mod cut_off;
 mod machines;
 mod objects;
@@ -237,6 +237,7 @@ pub fn spec(cluster: &KvCluster) -> planner::Spec {
         template: planner::Template(template_hash(spec)),
         founding: planner::FoundingSpec {
             restores: spec.restore_from.is_some(),
+            if_exists: spec.restore_from.as_ref().is_some_and(api::RestoreFrom::may_find_nothing),
             recover: cluster.annotations().get(planner::RECOVER).map(|text| planner::Request::parse(text)),
         },
     }

@@ -4,8 +4,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use planner::{Kind, Truth};
 
-/// Maximum length of a message in characters.
-const MOST_MESSAGE: usize = 1_000;
+/// Maximum length of a message in characters. The choices that a failed restore lists must fit.
+const MOST_MESSAGE: usize = 5_000;
 
 /// Returns the status of a condition as Kubernetes writes it.
 pub(super) fn word(truth: Truth) -> &'static str {
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn a_message_is_cut_between_characters() {
         assert_eq!(shortened("ä"), "ä");
-        assert_eq!(shortened(&"ä".repeat(5_000)).chars().count(), MOST_MESSAGE + 3);
+        assert_eq!(shortened(&"ä".repeat(9_000)).chars().count(), MOST_MESSAGE + 3);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::api::{AcceptedPlan, KvClusterStatus, RecoveryPlan, RecoveryStatus, Re
 const COUNTER_BITS: u32 = 18;
 
 pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
-    let RestoreStatus { nodes, source_cluster_id, layer, timestamp, .. } =
+    let RestoreStatus { nodes, found_no_backup, source_cluster_id, layer, timestamp, .. } =
         status.restore.clone().unwrap_or_default();
     let RecoveryStatus { applying, used_hash, .. } = status.recovery.clone().unwrap_or_default();
     let restored = || {
@@ -23,6 +23,7 @@ pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
     FoundingRecord {
         cluster_id: status.founded_cluster_id.clone().map(ClusterId),
         restores_into: nodes.into_iter().map(NodeId).collect(),
+        found_no_backup,
         restored: restored(),
         applying: applying.map(|AcceptedPlan { hash, accept_empty, survivors }| Accepted {
             hash,
@@ -35,9 +36,11 @@ pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
 
 /// Adds the record and the plan on offer to a status.
 pub(super) fn record(status: &mut KvClusterStatus, recorded: &FoundingRecord, offer: Option<&Offer>) {
-    let FoundingRecord { cluster_id, restores_into, restored, applying, spent } = recorded.clone();
+    let FoundingRecord { cluster_id, restores_into, found_no_backup, restored, applying, spent } =
+        recorded.clone();
     let ids = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| node.0).collect();
-    let mut restore = RestoreStatus { nodes: ids(restores_into), ..RestoreStatus::default() };
+    let mut restore =
+        RestoreStatus { nodes: ids(restores_into), found_no_backup, ..RestoreStatus::default() };
     if let Some(Restored { source, layer, timestamp }) = restored {
         (restore.source_cluster_id, restore.layer) = (Some(source.0), Some(layer));
         restore.timestamp = Some(timestamp.to_string());

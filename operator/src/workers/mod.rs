@@ -16,8 +16,8 @@ use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-pub use outcome::{Outcome, Summary, has_ended, has_failed, pods_of};
-pub use pod::{Worker, job_spec, secret_name};
+pub use outcome::{OLD_IMAGE, Outcome, Summary, has_ended, has_failed, pods_of, refusal, running_since};
+pub use pod::{Worker, backup_name, job_spec, pod_labels, secret_name};
 
 /// Returns a short hash, to tell whether an object is still made from the same inputs.
 pub fn hash(inputs: &impl Serialize) -> String {

@@ -1,7 +1,7 @@
 //! Reads the outcome of kvctl from the status of its pod, so that the operator needs no access to logs.
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -10,14 +10,26 @@ use serde::Deserialize;
 use super::pod::CONTAINER;
 use crate::api::Interval;
 use crate::error::Error;
+use crate::kubernetes::Kube;
 use crate::live::Live;
+use crate::observe::creation;
 
 /// The exit code with which kvctl refuses a command.
 const REFUSED: i32 = 6;
 /// A pod that has not started after this time is reported. Kubernetes tells of a missing volume only in events.
 const START_SECONDS: i64 = 120;
-/// The most characters of an error, so that a condition has room for the rest.
-const MOST_ERROR: usize = 600;
+/// A Job that has no pod after this time is reported.
+const CREATION_SECONDS: i64 = 30;
+/// The most characters of an error: what Kubernetes keeps of a summary. A condition has room for that.
+const MOST_ERROR: usize = 4_096;
+/// How kvctl refuses a flag that it does not know.
+pub const OLD_IMAGE: &str = "error: unexpected argument";
+/// The flags that errors name, and the fields that set them.
+const PLACE_FIELDS: [(&str, &str); 3] = [
+    ("--key-file", "place.keySecret"),
+    ("--unencrypted", "place.unencrypted"),
+    ("--machine-credentials", "place.machineCredentials"),
+];
 
 /// What kvctl writes to `--summary-file`. Each command sets some of the fields.
 #[derive(Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +45,12 @@ pub struct Summary {
     pub verified: Option<Time>,
     /// Whether this run could not continue the one before.
     pub gap: bool,
+    /// Why old layers could not be deleted after a backup.
+    pub prune_error: Option<String>,
+    /// Why a restore has failed.
+    error: Option<String>,
+    /// Whether a probe has found a backup.
+    pub(super) found: Option<bool>,
     pub(super) hash: Option<String>,
     pub(super) intact: u64,
     pub(super) possibly_behind: u64,
@@ -62,13 +80,7 @@ impl Outcome {
     /// Returns the outcome of a pod.
     #[must_use]
     pub fn of(pod: &Pod, now: Timestamp) -> Self {
-        let status = pod.status.clone().unwrap_or_default();
-        let container = status
-            .container_statuses
-            .into_iter()
-            .flatten()
-            .find(|one| one.name == CONTAINER)
-            .unwrap_or_default();
+        let (status, container) = (pod.status.clone().unwrap_or_default(), container(pod));
         let state = container.state.unwrap_or_default();
         let failed = |why| Self::Failed { why, refused: false };
         if let Some(ended) = state.terminated.or_else(|| container.last_state?.terminated) {
@@ -82,7 +94,8 @@ impl Outcome {
         match status.phase.as_deref() {
             Some("Failed") => failed(status.message.unwrap_or_else(|| "its pod has failed".to_owned())),
             Some("Pending") if age > START_SECONDS => failed(format!(
-                "pod {} does not start, perhaps for lack of a Secret or a machine: its events say why",
+                "pod {} does not start, perhaps for lack of a machine, a Secret, or the entry \"keys\" or \"ca.crt\" in \
+                 one: its events say why",
                 pod.name_any()
             )),
             _ => Self::Running,
@@ -99,19 +112,72 @@ impl Outcome {
                 }
             };
         }
-        // The message is the end of the log. What precedes the errors may show keys and values.
-        let is_error = |line: &&str| line.starts_with("kvctl: ") || line.starts_with("error: ");
-        let errors: Vec<&str> = message.lines().filter(is_error).collect();
-        let why = match (errors.is_empty(), ended.reason) {
-            (false, _) => {
-                errors[errors.len().saturating_sub(3)..].join("; ").chars().take(MOST_ERROR).collect()
+        let summed_up = serde_json::from_str::<Summary>(&message).ok().and_then(|summary| summary.error);
+        let error = summed_up.map(|error| format!("kvctl: {error}")).or_else(|| last_errors(&message));
+        let why = match error.map(|error| error.chars().take(MOST_ERROR).collect::<String>()) {
+            Some(error) if error.starts_with(OLD_IMAGE) => {
+                format!("{error}. The image of the cluster is too old for this: update its spec.image")
             }
-            (true, reason) => {
-                format!("kvctl has ended with code {} ({})", ended.exit_code, reason.unwrap_or_default())
+            Some(error) => in_fields(error, &PLACE_FIELDS),
+            None => {
+                format!(
+                    "kvctl has ended with code {} ({})",
+                    ended.exit_code,
+                    ended.reason.unwrap_or_default()
+                )
             }
         };
         Self::Failed { why, refused: ended.exit_code == REFUSED && !runs_again }
     }
+}
+
+/// Returns the last errors at the end of a log, with the choices that they list. Other lines may show keys
+/// and values.
+fn last_errors(log: &str) -> Option<String> {
+    let (mut errors, mut continues) = (Vec::<String>::new(), false);
+    for line in log.lines() {
+        match errors.last_mut() {
+            Some(error) if continues && line.starts_with("  --") => error.extend(["\n", line]),
+            _ => {
+                continues = line.starts_with("kvctl: ") || line.starts_with("error: ");
+                errors.extend(continues.then(|| line.to_owned()));
+            }
+        }
+    }
+    (!errors.is_empty()).then(|| errors[errors.len().saturating_sub(3)..].join("; "))
+}
+
+/// Replaces the flags in an error with the fields that set them.
+pub(super) fn in_fields(error: String, fields: &[(&str, &str)]) -> String {
+    match error.starts_with(OLD_IMAGE) {
+        true => error,
+        false => fields.iter().fold(error, |error, (flag, field)| error.replace(flag, field)),
+    }
+}
+
+fn container(pod: &Pod) -> ContainerStatus {
+    let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    containers.find(|one| one.name == CONTAINER).cloned().unwrap_or_default()
+}
+
+/// Returns when kvctl was last started in a pod, if it is running.
+#[must_use]
+pub fn running_since(pod: &Pod) -> Option<Time> {
+    container(pod).state?.running?.started_at
+}
+
+/// Returns why a Job has never had a pod, if it should have one by now. A quota or an admission policy may refuse it.
+pub async fn refusal(kube: &Kube, job: &Job, now: Timestamp) -> Option<String> {
+    let status = job.status.clone().unwrap_or_default();
+    let has_had_pod = [status.active, status.succeeded, status.failed].into_iter().any(|pods| pods > Some(0));
+    let age = now.as_second() - job.creation_timestamp()?.0.as_second();
+    if has_had_pod || has_ended(job) || age < CREATION_SECONDS {
+        return None;
+    }
+    let (namespace, name) = (job.namespace().unwrap_or_default(), job.name_any());
+    // The events only add the cause, so their absence changes nothing.
+    let cause = creation::refusal(kube, &namespace, "Job", &name).await.ok().flatten();
+    Some(cause.unwrap_or_else(|| format!("Kubernetes does not create its pod: see the events of Job {name}")))
 }
 
 fn has_condition(job: &Job, kind: &str) -> bool {
@@ -165,6 +231,16 @@ mod tests {
         let failed = |refused| Outcome::Failed { why: "kvctl: no".to_owned(), refused };
         assert_eq!(outcome(&json!({ "state": ended })), failed(true));
         assert_eq!(outcome(&json!({ "state": { "running": {} }, "lastState": ended })), failed(false));
+    }
+
+    #[test]
+    fn an_error_is_told_with_the_choices_that_follow_it() {
+        let log = "value\n  --secret\nkvctl: choose:\n  --one\n  --two\n  secret\n";
+        let found = outcome(&json!({ "state": { "terminated": { "exitCode": 2, "message": log } } }));
+        assert_eq!(
+            found,
+            Outcome::Failed { why: "kvctl: choose:\n  --one\n  --two".to_owned(), refused: false }
+        );
     }
 
     #[test]

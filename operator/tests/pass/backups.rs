@@ -5,22 +5,23 @@ use operator::api::KvCluster;
 use operator::backups::{once, schedule};
 use operator::caches::Caches;
 use operator::controller::Context;
+use operator::memory::Memory;
 use operator::objects::{Platform, labels};
 use operator::workers::tasks;
 use planner::{NodeId, Task};
 use serde_json::{Value, json};
 
 use super::security::edit;
-use super::world::{PODS, World, cluster};
+use super::world::{CLAIMS, CLUSTER, ID, PODS, World, cluster};
 
-const SCHEDULE: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackupschedules/s";
+pub const SCHEDULE: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackupschedules/s";
 const BACKUP: &str = "/apis/kvcluster.dev/v1alpha1/namespaces/shop/kvbackups/b";
-const CRON_JOBS: &str = "/apis/batch/v1/namespaces/shop/cronjobs";
-const JOBS: &str = "/apis/batch/v1/namespaces/shop/jobs";
-const LOG: &str = "/apis/apps/v1/namespaces/shop/deployments/s-log";
-const URL: &str = "s3://backups/kv";
+pub const CRON_JOBS: &str = "/apis/batch/v1/namespaces/shop/cronjobs";
+pub const JOBS: &str = "/apis/batch/v1/namespaces/shop/jobs";
+pub const LOG: &str = "/apis/apps/v1/namespaces/shop/deployments/s-log";
+pub const URL: &str = "s3://backups/kv";
 
-fn context(world: &World, cluster: Option<KvCluster>) -> Context {
+pub fn context(world: &World, cluster: Option<KvCluster>) -> Context {
     let (clusters, mut writer) = reflector::store();
     if let Some(cluster) = cluster {
         writer.apply_watcher_event(&watcher::Event::Apply(kube::core::DeserializeGuard(Ok(cluster))));
@@ -28,7 +29,7 @@ fn context(world: &World, cluster: Option<KvCluster>) -> Context {
     world.context(Caches { clusters, ..world.caches() })
 }
 
-fn put(world: &World, path: &str, mut spec: Value) {
+pub fn put(world: &World, path: &str, mut spec: Value) {
     (spec["cluster"], spec["place"]) = (json!("kv"), json!({ "url": URL, "credentialsSecret": "bucket" }));
     let name = path.rsplit('/').next();
     let metadata = json!({ "name": name, "namespace": "shop", "uid": name, "creationTimestamp": time(0) });
@@ -36,29 +37,32 @@ fn put(world: &World, path: &str, mut spec: Value) {
     world.api.put(path, &json!({ "metadata": metadata, "spec": spec, "status": status }));
 }
 
-fn time(minute: u32) -> String {
+pub fn time(minute: u32) -> String {
     format!("1970-01-01T00:{minute:02}:00Z")
 }
 
 /// Returns a pod of a run that has ended in this minute.
-fn ended(run: &str, minute: u32, code: i32, message: &str) -> Value {
+pub fn ended(run: &str, minute: u32, code: i32, message: &str) -> Value {
     let end = json!({ "exitCode": code, "message": message, "finishedAt": time(minute) });
     let container = json!({ "name": "kvctl", "state": { "terminated": end } });
     json!({ "status": { "containerStatuses": [container] }, "metadata": { "creationTimestamp": time(minute),
-        "labels": { labels::RUN: run }, "annotations": { "kvcluster.dev/place": URL } } })
+        "labels": { labels::RUN: run }, "annotations": { "kvcluster.dev/place": URL, "kvcluster.dev/backed-up": ID } } })
 }
 
-fn summary(intervals: &[(u32, u32)]) -> String {
+pub fn summary(intervals: &[(u32, u32)]) -> String {
     let interval =
         |(from, to): &(u32, u32)| json!({ "from": time(*from), "to": time(*to).replace('Z', ".250Z") });
     json!({ "restorable": Value::from_iter(intervals.iter().map(interval)), "verified": null }).to_string()
 }
 
-/// Runs a pass over the schedule. Returns its status.
-async fn pass(world: &World, context: &Context) -> Value {
-    schedule::pass(&serde_json::from_value(world.api.get(SCHEDULE).unwrap()).unwrap(), context)
-        .await
-        .unwrap();
+/// Runs a pass over the schedule, after all the runs of a test. Returns its status.
+pub async fn pass(world: &World, context: &Context) -> Value {
+    pass_at(world, context, &time(34)).await
+}
+
+pub async fn pass_at(world: &World, context: &Context, now: &str) -> Value {
+    let schedule = serde_json::from_value(world.api.get(SCHEDULE).unwrap()).unwrap();
+    Box::pin(schedule::pass_at(&schedule, context, now.parse().unwrap())).await.unwrap();
     world.api.get(SCHEDULE).unwrap()["status"].take()
 }
 
@@ -145,7 +149,7 @@ async fn times_from_a_clock_that_is_ahead_are_not_kept() {
     world.api.put(&format!("{PODS}/ahead"), &ahead);
     let status = pass(&world, &context).await;
     let message = status["conditions"][0]["message"].as_str().unwrap();
-    assert!(message.starts_with("s-changes has ended in the future"), "{message}");
+    assert!(message.starts_with("s-changes fails: it has ended in the future"), "{message}");
     assert_eq!(times(&status), expected(5));
 
     // The clock of the operator was ahead as well, and the place keeps such times too.
@@ -181,28 +185,6 @@ async fn only_a_later_run_lowers_the_newest_time() {
 }
 
 #[tokio::test]
-async fn a_run_that_can_never_start_makes_way_for_the_corrected_one() {
-    let world = World::new().await;
-    let context = context(&world, Some(cluster(json!({}))));
-    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *" }));
-    pass(&world, &context).await;
-    let mut pod =
-        world.api.get(&format!("{CRON_JOBS}/s-base")).unwrap()["spec"]["jobTemplate"]["spec"]["template"]
-            .take();
-    pod["metadata"]["ownerReferences"] =
-        json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": "j" }]);
-    pod["status"] = json!({ "phase": "Pending" });
-    world.api.put(&format!("{PODS}/p"), &pod);
-    let job = format!("{JOBS}/j");
-    world.api.put(&job, &json!({ "metadata": { "uid": "j" } }));
-    pass(&world, &context).await;
-    assert!(world.api.get(&job).is_some());
-    put(&world, SCHEDULE, json!({ "bases": "0 2 * * *", "keepFor": "7d" }));
-    pass(&world, &context).await;
-    assert!(world.api.get(&job).is_none());
-}
-
-#[tokio::test]
 async fn a_backup_that_has_failed_says_why_and_is_not_repeated() {
     let world = World::new().await;
     let context = context(&world, Some(cluster(json!({}))));
@@ -213,6 +195,8 @@ async fn a_backup_that_has_failed_says_why_and_is_not_repeated() {
     put(&world, BACKUP, json!({}));
     assert_eq!(pass().await["reason"], "Running");
     let path = format!("{JOBS}/b-backup");
+    edit(&world, &path, |job| job["metadata"]["creationTimestamp"] = json!(time(0)));
+    assert!(pass().await["message"].as_str().unwrap().contains("Kubernetes does not create its pod"));
     let (mut job, mut pod) = (world.api.get(&path).unwrap(), ended("", 1, 5, "kvctl: access denied"));
     pod["metadata"]["ownerReferences"] = json!([{ "kind": "Job", "uid": job["metadata"]["uid"] }]);
     world.api.put(&format!("{PODS}/p"), &pod);
@@ -237,6 +221,85 @@ fn only_the_restore_gets_the_credentials_and_no_field_can_expand_them() {
     let restore = container(Task::Restore { nodes: vec![NodeId(4)] });
     assert!(restore.env_from.is_some());
     let endpoint = "--admin-endpoint=kv-m4-0.kv-peers.shop.svc:7401";
-    assert_eq!(restore.args.unwrap()[3..6], ["--cluster=$$(AWS_SECRET_ACCESS_KEY)", "--nodes=4", endpoint]);
+    assert_eq!(
+        restore.args.unwrap()[3..7],
+        ["--cluster=$$(AWS_SECRET_ACCESS_KEY)", "--name=shop/kv", "--nodes=4", endpoint]
+    );
     assert!(container(Task::Finish { nodes: vec![NodeId(4)] }).env_from.is_none());
+}
+
+/// A new cluster that restores its backup if there is one.
+struct Probing {
+    world: World,
+    memory: Memory,
+}
+
+impl Probing {
+    const JOB: &str = "/apis/batch/v1/namespaces/shop/jobs/kv-restore-probe";
+
+    async fn new() -> Self {
+        let from = json!({ "place": { "url": URL, "credentialsSecret": "bucket" }, "ifExists": true });
+        let new = KvCluster { status: None, ..cluster(json!({ "restoreFrom": from })) };
+        let mut probing = Self { world: World::new().await, memory: Memory::default() };
+        probing.world.api.put(CLUSTER, &new);
+        probing.passes().await;
+        probing
+    }
+
+    /// Runs passes until only a Job or a pod could bring progress. Returns the status.
+    async fn passes(&mut self) -> Value {
+        for _ in 0..6 {
+            self.world.pass(&mut self.memory).await.unwrap();
+        }
+        self.world.api.get(CLUSTER).unwrap()["status"].take()
+    }
+
+    /// Ends an attempt of the Job. Returns the status afterwards.
+    async fn end(&mut self, code: i32, summary: Value) -> Value {
+        let mut pod = ended("", 1, code, &summary.to_string());
+        let uid = self.world.api.get(Self::JOB).unwrap()["metadata"]["uid"].take();
+        pod["metadata"]["name"] = json!("probe");
+        pod["metadata"]["ownerReferences"] = json!([{ "kind": "Job", "uid": uid }]);
+        self.world.api.put(&format!("{PODS}/probe"), &pod);
+        self.passes().await
+    }
+
+    fn claims(&self) -> usize {
+        self.world.api.list::<Value>(CLAIMS).len()
+    }
+}
+
+#[tokio::test]
+async fn a_new_cluster_waits_for_a_look_into_its_place() {
+    let mut probing = Probing::new().await;
+    let pod = probing.world.api.get(Probing::JOB).unwrap()["spec"]["template"]["spec"].take();
+    assert_eq!(pod["volumes"].as_array().unwrap().len(), 1, "there is no certificate yet");
+    let choices = (0..20).map(|layer| format!("\n  --layer {layer:032}: {}", "x".repeat(120)));
+    let status = probing.end(2, json!({ "error": format!("choose:{}", String::from_iter(choices)) })).await;
+    let failed = status["conditions"].as_array().unwrap().iter().find(|of| of["type"] == "RestoreFailed");
+    assert_eq!(failed.unwrap()["message"].as_str().unwrap().matches("restoreFrom.layer").count(), 20);
+    assert_eq!(probing.claims(), 0);
+    assert_eq!(probing.end(0, json!({ "found": true })).await["restore"]["nodes"], json!([1, 2, 3]));
+
+    let mut probing = Probing::new().await;
+    assert!(probing.end(0, json!({ "found": false })).await["restore"].is_null());
+    assert_eq!(probing.claims(), 1);
+}
+
+#[test]
+fn a_chosen_state_must_exist_and_a_shared_place_gives_a_cluster_only_its_own() {
+    let spec = |mut from: Value| {
+        (from["place"], from["ifExists"]) = (json!({ "url": URL }), json!(true));
+        cluster(json!({ "restoreFrom": from }))
+    };
+    let is_optional = |from| spec(from).spec.restore_from.unwrap().may_find_nothing();
+    let froms = [json!({}), json!({ "at": "Latest" }), json!({ "at": time(1) }), json!({ "layer": ID })];
+    assert_eq!(froms.map(is_optional), [true, true, false, false]);
+    let job = tasks::job(
+        &spec(json!({ "discard": ID })),
+        &Task::Restore { nodes: vec![NodeId(1)] },
+        Platform::default(),
+    );
+    let arguments = job.spec.unwrap().template.spec.unwrap().containers.remove(0).args.unwrap();
+    assert_eq!(arguments[3..6], ["--cluster=shop/kv", "--name=shop/kv", &format!("--discard={ID}")]);
 }

@@ -6,6 +6,7 @@ mod etcd;
 mod node;
 mod ranges;
 mod regions;
+mod schedules;
 mod security;
 mod world;
 

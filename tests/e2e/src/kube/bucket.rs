@@ -8,7 +8,8 @@ use super::namespace::Namespace;
 const PORT: u16 = 8333;
 
 impl Namespace {
-    /// Starts the server with an empty bucket, and stores its credentials in a Secret. Returns the `place` for a spec.
+    /// Starts the server with an empty bucket, and stores its credentials and a key in Secrets. Returns the `place` for a
+    /// spec.
     ///
     /// # Errors
     /// Fails if the server does not listen within two minutes.
@@ -17,6 +18,8 @@ impl Namespace {
             "AWS_ACCESS_KEY_ID": "e2e", "AWS_SECRET_ACCESS_KEY": "e2e-secret", "AWS_REGION": "us-east-1",
             "AWS_ENDPOINT_URL": format!("http://s3.{}.svc:{PORT}", self.name()),
         }});
+        let keys = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "backup-keys" },
+            "stringData": { "keys": "5a".repeat(32) } });
         let metadata = json!({ "name": "s3", "labels": { "app": "s3" } });
         let service = json!({ "apiVersion": "v1", "kind": "Service", "metadata": metadata,
             "spec": { "selector": { "app": "s3" }, "ports": [{ "port": PORT }] } });
@@ -36,13 +39,13 @@ impl Namespace {
             }],
         }});
         self.apply(
-            &json!({ "apiVersion": "v1", "kind": "List", "items": [secret, service, pod] }).to_string(),
+            &json!({ "apiVersion": "v1", "kind": "List", "items": [secret, keys, service, pod] }).to_string(),
         )
         .await?;
         self.wait("pod/s3", "condition=Ready", 120).await?;
         let shell =
             ["--namespace", self.name(), "exec", "-i", "s3", "--", "weed", "shell", "-master=127.0.0.1:9333"];
         kubectl_stdin(&shell, "s3.bucket.create -name backups\n").await?;
-        Ok(json!({ "url": "s3://backups/kv", "credentialsSecret": "bucket" }))
+        Ok(json!({ "url": "s3://backups/kv", "credentialsSecret": "bucket", "keySecret": "backup-keys" }))
     }
 }

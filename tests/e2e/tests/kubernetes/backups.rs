@@ -87,10 +87,7 @@ pub async fn delete_cluster_and_volumes(namespace: &Namespace) -> Ended {
 #[tokio::test]
 async fn a_closed_cluster_is_restored_to_a_second_and_recovered() {
     scene("restore", async |namespace| {
-        let mut place = namespace.start_bucket().await?;
-        let key = format!("--from-literal=keys={}", "5a".repeat(32));
-        namespace.kubectl(&["create", "secret", "generic", "keys", &key]).await?;
-        place["keySecret"] = json!("keys");
+        let place = namespace.start_bucket().await?;
         let cluster = KvCluster::apply(namespace, "kv", 3, CLOSED).await?;
         let times = json!({ "bases": "*/2 * * * *", "changes": EVERY_MINUTE, "trials": EVERY_MINUTE, "keepFor": "7d" });
         namespace.apply(&object("KvBackupSchedule", "regular", &place, times)).await?;
@@ -177,8 +174,12 @@ async fn recover(namespace: &Namespace, cluster: &KvCluster<'_>) -> Ended {
 #[tokio::test]
 async fn mistakes_are_reported_and_the_log_is_restored() {
     scene("log", async |namespace| {
-        let place = namespace.start_bucket().await?;
+        let mut place = namespace.start_bucket().await?;
+        place.as_object_mut().unwrap().remove("keySecret");
+        place["unencrypted"] = json!(true);
         for (spec, cause) in [
+            (json!({ "bases": "0 2 30 Feb *" }), "would never run"),
+            (json!({ "bases": "@daily", "trials": "0 2 31 4,6 ?" }), "would never run"),
             (json!({ "bases": "0 0 2 * * *" }), "five cron fields"),
             (json!({ "bases": EVERY_MINUTE, "keepFor": "6m" }), "hours or days"),
             (json!({ "bases": EVERY_MINUTE, "changes": EVERY_MINUTE, "log": true }), "either changes or log"),
@@ -194,7 +195,7 @@ async fn mistakes_are_reported_and_the_log_is_restored() {
         wait_for_reason(namespace, SCHEDULE, "Blocked").await?;
         namespace.apply(&object("KvBackupSchedule", "regular", &misspelt, log("0 2 * * *"))).await?;
         wait_for_reason(namespace, SCHEDULE, "RunFails").await?;
-        namespace.apply(&object("KvBackupSchedule", "regular", &place, log("0 2 * * *"))).await?;
+        namespace.apply(&object("KvBackupSchedule", "regular", &place, log("@daily"))).await?;
         cluster.kvctl(&["put", "early", "1"]).await?;
         namespace.kubectl(&["rollout", "status", "deployment/regular-log", "--timeout=120s"]).await?;
         cluster.kvctl(&["put", "late", "1"]).await?;
@@ -225,6 +226,58 @@ async fn mistakes_are_reported_and_the_log_is_restored() {
             namespace.kubectl(&["get", "secret/once-backup-tls"]).await.is_err(),
             "its certificate is left"
         );
+        Ok(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_cluster_that_is_created_again_loses_nothing_without_being_told_to() {
+    scene("again", async |namespace| {
+        let place = namespace.start_bucket().await?;
+        let from = |more: &str| format!("restoreFrom: {{place: {place}, ifExists: true, {more}}}");
+        let rarely = json!({ "bases": "@yearly", "changes": "@yearly" });
+        let mut refused = place.clone();
+        refused["serviceAccountName"] = json!("missing");
+        namespace.apply(&object("KvBackupSchedule", "regular", &refused, rarely.clone())).await?;
+        let cluster = KvCluster::apply(namespace, "kv", 1, &from("")).await?;
+        cluster.wait("condition=Ready", 180).await?;
+        assert_eq!(cluster.get().await?["status"]["restore"]["foundNoBackup"], true);
+        cluster.kvctl(&["put", "early", "1"]).await?;
+        wait_for_reason(namespace, SCHEDULE, "RunFails").await?;
+        let ready = status(namespace, SCHEDULE).await?["conditions"][0].take();
+        assert!(ready["message"].as_str().unwrap().contains("\"missing\" not found"), "{ready}");
+        namespace.apply(&object("KvBackupSchedule", "regular", &place, rarely)).await?;
+        wait_for_reason(namespace, SCHEDULE, "Running").await?;
+        let (_, time) = next_second().await?;
+        back_up(namespace, "changes", &place, "Changes").await?;
+
+        delete_cluster_and_volumes(namespace).await?;
+        KvCluster::running(namespace, 1, 120).await?;
+        wait_for_reason(namespace, SCHEDULE, "DecisionNeeded").await?;
+
+        // As psql prints it.
+        let at = from(&format!("at: '{}'", time.replace('T', " ").replace('Z', "+00")));
+        delete_cluster_and_volumes(namespace).await?;
+        let cluster = KvCluster::apply(namespace, "kv", 1, &at).await?;
+        cluster.wait("condition=Ready", 180).await?;
+        wait_for_reason(namespace, SCHEDULE, "Running").await?;
+        cluster.kvctl(&["put", "late", "1"]).await?;
+        let history = contents(&cluster, &[]).await?;
+        let id = back_up(namespace, "late", &place, "Changes").await?["clusterId"].take();
+        assert_eq!((history.len(), &status(namespace, SCHEDULE).await?["clusterId"]), (2, &id));
+
+        delete_cluster_and_volumes(namespace).await?;
+        let cluster = KvCluster::apply(namespace, "kv", 1, &at).await?;
+        cluster.wait("condition=RestoreFailed", 180).await?;
+        let conditions = cluster.get().await?["status"]["conditions"].to_string();
+        assert!(
+            conditions.contains(&format!("restoreFrom.discard to {}", id.as_str().unwrap())),
+            "{conditions}"
+        );
+        let cluster = KvCluster::apply(namespace, "kv", 1, &from("")).await?;
+        cluster.wait("condition=Ready", 180).await?;
+        assert_eq!(contents(&cluster, &[]).await?, history);
         Ok(())
     })
     .await;
