@@ -106,11 +106,16 @@ spec:
       url: s3://backups/orders
       credentialsSecret: bucket # or machineCredentials: true, with a serviceAccountName
       keySecret: backup-keys
+      caSecret: company-authority # if the bucket's server has a certificate from a private authority
+    # Starts empty if the place has no backup of this cluster yet. With "at" or "layer", the backup must exist.
+    ifExists: true
     at: "2026-03-01T09:30:00Z"
     cluster: shop/orders
     layer: 5f0c2d9e41b7a8630c1e7f52d94ab836
     without: [9b1e64c07d2fa35881c4e0b7a6d3f529]
     clockAbove: "464612858265600000"
+    # Gives up a later cluster of this name. Set it only when the condition RestoreFailed asks for it.
+    discard: c41d7e0a92b35f68d07a1e4c59b8f326
 
   # If true, the operator does not change the cluster, and only updates the status.
   paused: false

@@ -46,3 +46,20 @@ spec:
   readMode: Lease
   # For local volumes, which are lost with their machine: replaces a member that has not answered for this long.
   # replaceAfter: 2h
+  # Restores the latest backup if there is one, so that this file also brings the data back after a disaster. Create the
+  # bucket and its two Secrets first, as docs/operate/back-up-on-kubernetes.md shows.
+  restoreFrom:
+    place: {url: "s3://backups/kv", credentialsSecret: bucket, keySecret: backup-keys}
+    ifExists: true
+---
+apiVersion: kvcluster.dev/v1alpha1
+kind: KvBackupSchedule
+metadata:
+  name: regular
+spec:
+  cluster: kv
+  place: {url: "s3://backups/kv", credentialsSecret: bucket, keySecret: backup-keys}
+  bases: "0 2 * * 0"
+  log: true
+  trials: "0 6 * * 0"
+  keepFor: 30d
