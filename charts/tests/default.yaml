@@ -403,6 +403,10 @@ rules:
     resources: [persistentvolumeclaims]
     resourceNames: [kvcluster-helm-test-m1, kvcluster-helm-test-m2, kvcluster-helm-test-m3]
     verbs: [delete]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kvcluster-helm-test-authority]
+    verbs: [get]
 ---
 # Source: kvcluster/templates/tests/cluster.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -447,6 +451,15 @@ spec:
     runAsNonRoot: true
     seccompProfile:
       type: RuntimeDefault
+  volumes:
+    - name: token
+      projected:
+        sources:
+          - serviceAccountToken:
+              audience: kvcluster-helm-test.kvcluster-system.svc
+              path: token
+    - name: authority
+      emptyDir: {}
   containers:
     - name: test
       image: localhost/kv-operator:0.3.0
@@ -457,7 +470,15 @@ spec:
         - --namespace=kvcluster-system
         - --image=localhost/kv-node:0.3.0
         - --storage=1Gi
+        - --token-file=/kv/token/token
+        - --authority-file=/kv/authority/ca.crt
         - --timeout=3m
+      volumeMounts:
+        - name: token
+          mountPath: /kv/token
+          readOnly: true
+        - name: authority
+          mountPath: /kv/authority
       resources:
         requests:
           cpu: 20m
@@ -469,3 +490,22 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+---
+# Source: kvcluster/templates/tests/cluster.yaml
+apiVersion: kvcluster.dev/v1alpha1
+kind: KvAccess
+metadata:
+  name: kvcluster-test
+  namespace: kvcluster-system
+  labels:
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/name: kvcluster-test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-1"
+spec:
+  cluster: kvcluster-helm-test
+  subjects: ["serviceaccount:kvcluster-system/kvcluster-test"]
+  prefixes: [helm-test/]
+  verbs: [read, write]

@@ -2480,6 +2480,10 @@ rules:
     resources: [persistentvolumeclaims]
     resourceNames: [kvcluster-helm-test-m1, kvcluster-helm-test-m2, kvcluster-helm-test-m3]
     verbs: [delete]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kvcluster-helm-test-authority]
+    verbs: [get]
 ---
 # Source: kvcluster/templates/tests/cluster.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2526,6 +2530,15 @@ spec:
       type: RuntimeDefault
   imagePullSecrets:
     - name: registry
+  volumes:
+    - name: token
+      projected:
+        sources:
+          - serviceAccountToken:
+              audience: kvcluster-helm-test.kvcluster-system.svc
+              path: token
+    - name: authority
+      emptyDir: {}
   containers:
     - name: test
       image: example.org/kv-operator:1.2.3
@@ -2538,7 +2551,15 @@ spec:
         - --storage=1Gi
         - --storage-class=fast
         - --image-pull-secret=registry
+        - --token-file=/kv/token/token
+        - --authority-file=/kv/authority/ca.crt
         - --timeout=3m
+      volumeMounts:
+        - name: token
+          mountPath: /kv/token
+          readOnly: true
+        - name: authority
+          mountPath: /kv/authority
       resources:
         requests:
           cpu: 20m
@@ -2550,3 +2571,22 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+---
+# Source: kvcluster/templates/tests/cluster.yaml
+apiVersion: kvcluster.dev/v1alpha1
+kind: KvAccess
+metadata:
+  name: kvcluster-test
+  namespace: kvcluster-system
+  labels:
+    app.kubernetes.io/instance: kvcluster
+    app.kubernetes.io/name: kvcluster-test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-1"
+spec:
+  cluster: kvcluster-helm-test
+  subjects: ["serviceaccount:kvcluster-system/kvcluster-test"]
+  prefixes: [helm-test/]
+  verbs: [read, write]

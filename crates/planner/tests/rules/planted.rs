@@ -15,7 +15,7 @@ use crate::{
 const CASES: usize = 20_000;
 
 /// Bugs in the code around a plan, each with the rule that finds it.
-const BY_RULES: [(Canary, fn()); 92] = [
+const BY_RULES: [(Canary, fn()); 96] = [
     (Canary::AnyAnswerCounts, passes::an_answer_counts_for_the_member_that_gave_it),
     (Canary::MisaddressedLeaderIgnored, passes::a_leader_is_believed_at_whatever_address_it_answers),
     (Canary::DeposedLeaderBelieved, passes::the_leader_of_the_latest_term_of_this_cluster_is_believed),
