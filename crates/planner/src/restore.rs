@@ -14,6 +14,8 @@ use crate::regions::assign;
 
 const WITHDRAWN: &str = "spec.restoreFrom was removed before the restore was complete: set it again. For an empty \
                          cluster, delete the KvCluster and its volume claims, and apply it again";
+const IGNORED: &str = "spec.restoreFrom has no effect now, because the cluster already exists. It takes effect if the \
+                       cluster is created again";
 
 /// Returns the next step of the restore. `None` if the cluster starts empty. `first`: the lowest free node id.
 pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
@@ -123,11 +125,7 @@ pub(crate) fn condition(observed: &Observed) -> Condition {
             Condition { message, ..fine("NoBackup") }
         }
         (true, true) if recorded.bootstrapped || recorded.first.is_some() => {
-            let message =
-                "spec.restoreFrom has no effect now, because the cluster already exists. It takes effect if \
-                           the cluster is created again"
-                    .to_owned();
-            Condition { message, ..fine("Ignored") }
+            Condition { message: IGNORED.to_owned(), ..fine("Ignored") }
         }
         (true, true) if observed.spec.founding.if_exists => of_job(&Task::Probe, "Probing"),
         (true, _) => fine("NoRestore"),

@@ -45,7 +45,8 @@ pub fn time(minute: u32) -> String {
 pub fn ended(run: &str, minute: u32, code: i32, message: &str) -> Value {
     let end = json!({ "exitCode": code, "message": message, "finishedAt": time(minute) });
     let container = json!({ "name": "kvctl", "state": { "terminated": end } });
-    json!({ "status": { "containerStatuses": [container] }, "metadata": { "creationTimestamp": time(minute),
+    json!({ "status": { "containerStatuses": [container] }, "metadata": {
+        "name": format!("{run}-{minute}"), "creationTimestamp": time(minute),
         "labels": { labels::RUN: run }, "annotations": { "kvcluster.dev/place": URL, "kvcluster.dev/backed-up": ID } } })
 }
 
@@ -231,7 +232,6 @@ fn only_the_restore_gets_the_credentials_and_no_field_can_expand_them() {
 /// A new cluster that restores its backup if there is one.
 struct Probing {
     world: World,
-    memory: Memory,
 }
 
 impl Probing {
@@ -240,25 +240,25 @@ impl Probing {
     async fn new() -> Self {
         let from = json!({ "place": { "url": URL, "credentialsSecret": "bucket" }, "ifExists": true });
         let new = KvCluster { status: None, ..cluster(json!({ "restoreFrom": from })) };
-        let mut probing = Self { world: World::new().await, memory: Memory::default() };
+        let probing = Self { world: World::new().await };
         probing.world.api.put(CLUSTER, &new);
         probing.passes().await;
         probing
     }
 
     /// Runs passes until only a Job or a pod could bring progress. Returns the status.
-    async fn passes(&mut self) -> Value {
+    async fn passes(&self) -> Value {
         for _ in 0..6 {
-            self.world.pass(&mut self.memory).await.unwrap();
+            // An operator that remembers its last write would put off the next one.
+            self.world.pass(&mut Memory::default()).await.unwrap();
         }
         self.world.api.get(CLUSTER).unwrap()["status"].take()
     }
 
     /// Ends an attempt of the Job. Returns the status afterwards.
-    async fn end(&mut self, code: i32, summary: Value) -> Value {
+    async fn end(&self, code: i32, summary: Value) -> Value {
         let mut pod = ended("", 1, code, &summary.to_string());
         let uid = self.world.api.get(Self::JOB).unwrap()["metadata"]["uid"].take();
-        pod["metadata"]["name"] = json!("probe");
         pod["metadata"]["ownerReferences"] = json!([{ "kind": "Job", "uid": uid }]);
         self.world.api.put(&format!("{PODS}/probe"), &pod);
         self.passes().await
@@ -271,7 +271,7 @@ impl Probing {
 
 #[tokio::test]
 async fn a_new_cluster_waits_for_a_look_into_its_place() {
-    let mut probing = Probing::new().await;
+    let probing = Probing::new().await;
     let pod = probing.world.api.get(Probing::JOB).unwrap()["spec"]["template"]["spec"].take();
     assert_eq!(pod["volumes"].as_array().unwrap().len(), 1, "there is no certificate yet");
     let choices = (0..20).map(|layer| format!("\n  --layer {layer:032}: {}", "x".repeat(120)));
@@ -281,7 +281,7 @@ async fn a_new_cluster_waits_for_a_look_into_its_place() {
     assert_eq!(probing.claims(), 0);
     assert_eq!(probing.end(0, json!({ "found": true })).await["restore"]["nodes"], json!([1, 2, 3]));
 
-    let mut probing = Probing::new().await;
+    let probing = Probing::new().await;
     assert!(probing.end(0, json!({ "found": false })).await["restore"].is_null());
     assert_eq!(probing.claims(), 1);
 }

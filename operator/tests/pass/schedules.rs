@@ -47,8 +47,10 @@ fn jobs(world: &World) -> Vec<String> {
 /// Creates a Job as a CronJob does.
 fn start(world: &World, run: &str, minute: u32) -> String {
     let (name, spec) = (format!("timed-{minute}"), job_spec(world, run));
-    let (path, metadata) =
-        (format!("{JOBS}/{name}"), json!({ "name": name, "uid": name, "creationTimestamp": time(minute) }));
+    let (path, metadata) = (
+        format!("{JOBS}/{name}"),
+        json!({ "name": name, "namespace": "shop", "uid": name, "creationTimestamp": time(minute) }),
+    );
     world.api.put(&path, &json!({ "metadata": metadata, "spec": spec }));
     path
 }
