@@ -33,6 +33,15 @@ spec:
           spec:
             description: The backup to take.
             properties:
+              besideOthers:
+                description: |-
+                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+                  from. The condition Ready names the id when it is needed.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'besideOthers must be the id of a cluster: 32 hexadecimal digits in lower case'
+                  rule: self.matches('^[0-9a-f]{32}$')
               bytesPerSecond:
                 description: 'Maximum rate at which keys and values are read. Default: no limit.'
                 format: int64
@@ -49,13 +58,18 @@ spec:
               place:
                 description: The bucket to write to.
                 properties:
+                  caSecret:
+                    description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   credentialsSecret:
                     description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                     maxLength: 253
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -63,10 +77,13 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                     maxLength: 253
                     minLength: 1
                     type: string
+                  unencrypted:
+                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                     maxLength: 512
@@ -80,6 +97,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'place needs credentialsSecret, or machineCredentials: true'
                   rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                - message: set either place.keySecret or place.unencrypted
+                  rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
               type:
                 default: Standalone
                 description: What to take.

@@ -37,12 +37,23 @@ spec:
             description: When to take backups, and how long to keep them.
             properties:
               bases:
-                description: 'When to take a full copy: five cron fields in UTC, as in `0 2 * * 0`.'
+                description: 'When to take a full copy: a CronJob''s schedule in UTC, as in `0 2 * * 0` or `@weekly`.'
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
+              besideOthers:
+                description: |-
+                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+                  from. The condition Ready names the id when it is needed.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'besideOthers must be the id of a cluster: 32 hexadecimal digits in lower case'
+                  rule: self.matches('^[0-9a-f]{32}$')
               bytesPerSecond:
                 description: 'Maximum rate at which keys and values are read. Default: no limit.'
                 format: int64
@@ -56,8 +67,10 @@ spec:
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
               cluster:
                 description: Name of the KvCluster, in the same namespace.
                 maxLength: 40
@@ -67,7 +80,9 @@ spec:
                 - message: 'cluster cannot be changed: create another schedule'
                   rule: self == oldSelf
               keepFor:
-                description: 'How long every moment stays restorable, as in `30d`. Default: for ever.'
+                description: |-
+                  How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
+                  that share a place all follow the longest.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -77,14 +92,18 @@ spec:
                 description: Takes the changes every 10 s instead, in a Deployment. The status follows every 5 minutes.
                 type: boolean
               maxAge:
-                description: 'Age of the newest restorable moment at which an alert fires. Default: `3h`, or `30m` with `log`.'
+                description: |-
+                  Age of the newest restorable moment at which Ready turns false and an alert fires. Default: 2 hours more than
+                  the longest pause between runs and at least `3h`, or `30m` with `log`.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
                 - message: an age must be a number of minutes, hours or days, as in 30m, 3h or 8d
                   rule: self.matches('^[1-9][0-9]{0,4}[mhd]$')
               maxTrialAge:
-                description: 'Age of the last successful trial at which an alert fires. Default: `8d`.'
+                description: |-
+                  Age of the last successful trial at which an alert fires. Default: a day more than the longest pause between
+                  trials, and at least `8d`.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -93,13 +112,18 @@ spec:
               place:
                 description: The bucket to write to.
                 properties:
+                  caSecret:
+                    description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   credentialsSecret:
                     description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                     maxLength: 253
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -107,10 +131,13 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                     maxLength: 253
                     minLength: 1
                     type: string
+                  unencrypted:
+                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                     maxLength: 512
@@ -124,16 +151,20 @@ spec:
                 x-kubernetes-validations:
                 - message: 'place needs credentialsSecret, or machineCredentials: true'
                   rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                - message: set either place.keySecret or place.unencrypted
+                  rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
               suspend:
-                description: Starts no more runs, and stops the log. A pause of more than a day leaves a gap.
+                description: Starts no more runs, and stops the log. A pause of more than three days leaves a gap.
                 type: boolean
               trials:
                 description: 'When to prove the newest base by a trial restore. Default: never.'
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
             required:
             - bases
             - cluster
@@ -147,8 +178,11 @@ spec:
           status:
             description: What the place holds of the cluster, as the last successful run has read it.
             properties:
+              clusterId:
+                description: The id of the cluster that they describe. A restore or a recovery gives the cluster a new one.
+                type: string
               conditions:
-                description: Ready says whether there is a backup and the last runs have succeeded, or why not.
+                description: Ready says whether this cluster has a recent backup and the last runs have succeeded, or why not.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -190,6 +224,30 @@ spec:
                 description: The end of the last gap, in which nothing can be restored.
                 format: date-time
                 type: string
+              lastRuns:
+                description: How the last attempt of each kind of run has ended, even if its Job is gone.
+                items:
+                  description: An attempt of a run.
+                  properties:
+                    failure:
+                      description: Why it has failed. Absent if it has succeeded.
+                      type: string
+                    inputs:
+                      description: A hash of its settings. A run that has failed is repeated at once when they change.
+                      type: string
+                    run:
+                      description: 'Its kind: base, changes, trial or list.'
+                      type: string
+                    started:
+                      description: When it began.
+                      format: date-time
+                      type: string
+                  required:
+                  - inputs
+                  - run
+                  - started
+                  type: object
+                type: array
               newest:
                 description: The newest moment in these.
                 format: date-time
@@ -197,8 +255,11 @@ spec:
               place:
                 description: The place that the other fields describe.
                 type: string
+              pruneError:
+                description: Why the last backup could not delete the layers that are no longer needed.
+                type: string
               readAt:
-                description: When it was read.
+                description: When the place was read.
                 format: date-time
                 type: string
               restorable:
@@ -217,6 +278,10 @@ spec:
                   - to
                   type: object
                 type: array
+              since:
+                description: When the place or the cluster last changed, so that the earlier backups no longer counted.
+                format: date-time
+                type: string
               verified:
                 description: When a trial restore last succeeded.
                 format: date-time

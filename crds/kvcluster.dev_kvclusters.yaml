@@ -1022,7 +1022,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: restoreFrom.at must be latest, a timestamp, or a time with its zone, as in 2026-03-01T09:30:00Z
-                      rule: self.matches('^(latest|[0-9]{17,20}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[-+][0-9:]+))$')
+                      rule: self.trim().matches('(?i)^(latest|[0-9]{17,20})$|[0-9]:[0-9]{2}[0-9:.,]* *([AP]M )?(Z|UT|GMT|[-+][0-9])')
                   clockAbove:
                     description: Opens the clock above this timestamp in quotes, such as the highest fencing token that other systems have seen.
                     maxLength: 20
@@ -1031,10 +1031,26 @@ spec:
                     - message: restoreFrom.clockAbove must be a timestamp
                       rule: self.matches('^[0-9]+$')
                   cluster:
-                    description: 'The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id.'
+                    description: |-
+                      The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
                     maxLength: 256
                     minLength: 1
                     type: string
+                  discard:
+                    description: |-
+                      Id of a later cluster of this name whose data is given up. A restore stops and names this id if `at`, `layer` or
+                      `cluster` would leave out such a cluster, as they do if they were meant for an earlier restore.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'restoreFrom.discard must be the id of a cluster: 32 hexadecimal digits in lower case'
+                      rule: self.matches('^[0-9a-f]{32}$')
+                  ifExists:
+                    description: |-
+                      Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
+                      disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+                    type: boolean
                   layer:
                     description: Takes only this layer and those that lead to it, to choose at a fork.
                     maxLength: 32
@@ -1043,13 +1059,18 @@ spec:
                   place:
                     description: The bucket with the backup.
                     properties:
+                      caSecret:
+                        description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
                       credentialsSecret:
                         description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                         maxLength: 253
                         minLength: 1
                         type: string
                       keySecret:
-                        description: Secret whose entry `keys` is the key file of an encrypted backup.
+                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1057,10 +1078,13 @@ spec:
                         description: Uses the credentials of the pod or its machine.
                         type: boolean
                       serviceAccountName:
-                        description: ServiceAccount of the pods, for `machineCredentials`.
+                        description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                         maxLength: 253
                         minLength: 1
                         type: string
+                      unencrypted:
+                        description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                        type: boolean
                       url:
                         description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                         maxLength: 512
@@ -1074,6 +1098,8 @@ spec:
                     x-kubernetes-validations:
                     - message: 'place needs credentialsSecret, or machineCredentials: true'
                       rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                    - message: set either place.keySecret or place.unencrypted
+                      rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
                   without:
                     description: Damaged layers to leave out.
                     items:
@@ -1761,6 +1787,9 @@ spec:
               restore:
                 description: The restore that the cluster started from.
                 properties:
+                  foundNoBackup:
+                    description: Whether the cluster has started empty, because the place had no backup of it.
+                    type: boolean
                   layer:
                     description: The last layer of the chain.
                     type: string
