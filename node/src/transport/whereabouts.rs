@@ -76,7 +76,7 @@ async fn check_boot(header: &Header, hello: &Hello, said: &str, book: &AddressBo
 /// Returns the status of the node at `address`, if there is one.
 async fn ask(address: &str, book: &AddressBook) -> Option<NodeStatusResponse> {
     let asked = async {
-        let channel = channel::connect_to(address, book).await.ok()?;
+        let channel = channel::connect_to(address, book, channel::Encrypt::ByPolicy).await.ok()?;
         let answer = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
         answer.ok().map(tonic::Response::into_inner)
     };
