@@ -99,15 +99,9 @@ impl Ranges for RangesService {
 
     async fn set_layout(
         &self,
-        mut request: Request<pb::SetLayoutRequest>,
+        request: Request<pb::SetLayoutRequest>,
     ) -> Result<Response<pb::SetLayoutResponse>, Status> {
-        let (call, request) = (Call::of(request.extensions_mut())?, request.into_inner());
-        // A member is not shown the split keys, so it would drop those that there are.
-        if call.is_by_member() && request.split_keys.is_some() {
-            return Err(Status::permission_denied(
-                "the certificate of a member cannot change the split keys: use that of an administrator",
-            ));
-        }
+        let request = Call::message(request)?;
         let (replication, merges) = (request.replication, request.merges);
         self.call(request::Request::ChangeLayout(layout::change(request)?)).await?;
         tracing::info!(replication, merges, "the layout was set");
@@ -116,16 +110,10 @@ impl Ranges for RangesService {
 
     async fn set_regions(
         &self,
-        mut request: Request<pb::SetRegionsRequest>,
+        request: Request<pb::SetRegionsRequest>,
     ) -> Result<Response<pb::SetRegionsResponse>, Status> {
-        let (call, request) = (Call::of(request.extensions_mut())?, request.into_inner());
+        let request = Call::message(request)?;
         let (members, rules) = (request.members.len(), request.rules.len() + request.removed_rules.len());
-        // A member is not shown the rules, and a local one would weaken what clients rely on.
-        if call.is_by_member() && rules > 0 {
-            return Err(Status::permission_denied(
-                "the certificate of a member cannot change rules: use that of an administrator",
-            ));
-        }
         self.call(request::Request::ChangeLayout(layout::regions(request)?)).await?;
         tracing::info!(members, rules, "regions were set");
         Ok(Response::new(pb::SetRegionsResponse {}))

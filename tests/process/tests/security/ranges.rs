@@ -94,7 +94,7 @@ async fn a_member_cannot_replace_the_split_keys_that_it_does_not_see() {
 }
 
 #[tokio::test]
-async fn a_member_sets_the_regions_of_members_but_neither_changes_nor_sees_rules() {
+async fn a_member_neither_changes_regions_and_rules_nor_sees_rules() {
     let site = Site::start(1, &[]).await;
     let node = site.cluster.node(1);
     let request = layout(1, &[rule("bank/secret", &[Region::A])]);
@@ -108,10 +108,11 @@ async fn a_member_sets_the_regions_of_members_but_neither_changes_nor_sees_rules
     for refused in [
         SetRegionsRequest { rules: vec![rule("app/", &[Region::A])], ..moved.clone() },
         SetRegionsRequest { removed_rules: vec!["bank/secret".into()], ..moved.clone() },
+        moved.clone(),
     ] {
         assert_eq!(ranges.set_regions(refused).await.unwrap_err().code(), Code::PermissionDenied);
     }
-    ranges.set_regions(moved).await.unwrap();
+    node.ranges().set_regions(moved).await.unwrap();
 
     wait_until("an administrator sees the new region, and both rules", async || {
         let status = node.status().await?;
