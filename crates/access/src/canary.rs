@@ -35,6 +35,8 @@ canaries::canaries! {
     StageWithoutMembers,
     /// Anybody may administer a cluster that is open to clients.
     StrangerAdministers,
+    /// An empty node with a certificate takes anybody for a member.
+    StrangerClaims,
 }
 
 canaries::planting!();

@@ -64,7 +64,9 @@ impl Gate {
     #[must_use]
     pub fn member_tls(&self) -> MemberTls {
         let Standing { is_certified, requires_tls, called_with_tls, .. } = self.standing;
-        if is_certified && requires_tls || self.presets() != Presets::default() {
+        let is_unclaimed =
+            self.standing.started_unclaimed && !self.has_known_policy() && !planted(Canary::StrangerClaims);
+        if is_certified && (requires_tls || is_unclaimed) || self.presets() != Presets::default() {
             return MemberTls::Only;
         }
         // Only a cluster that has turned TLS off can feed a node without a certificate. The stages in its log are past.

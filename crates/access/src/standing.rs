@@ -53,6 +53,8 @@ pub struct Standing {
     pub has_known_policy: bool,
     /// Whether the policy on its disk accepted only TLS from members when it started.
     pub started_closed: bool,
+    /// Whether it started without data, and other machines can reach it. A stranger could claim it for another cluster.
+    pub started_unclaimed: bool,
     /// When it last had everything that was committed, on a monotonic clock. `None`: not since it started.
     pub confirmed: Option<Duration>,
     /// The highest version of the policy with which a member has called it over TLS.

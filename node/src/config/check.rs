@@ -160,7 +160,7 @@ impl Effective {
     /// Without a member's certificate, a node cannot tell its callers apart. Health checks and metrics reveal no data.
     fn check_exposure(&self) -> Result<(), ConfigError> {
         let config = &self.config;
-        if config.allow_insecure || config.tls_folder().is_some() {
+        if config.tls_folder().is_some() {
             return Ok(());
         }
         let listeners = [
@@ -168,8 +168,7 @@ impl Effective {
             ("peer_listen", Some(config.peer_listen)),
             ("etcd_listen", config.etcd_listen),
         ];
-        let is_exposed = |address: SocketAddr| !address.ip().to_canonical().is_loopback();
-        match listeners.into_iter().find(|(_, address)| address.is_some_and(is_exposed)) {
+        match listeners.into_iter().find(|(_, address)| address.is_some_and(|address| config.exposes(address))) {
             Some((name, _)) => self.wrong(
                 name,
                 "anybody who reaches this address could read, change and administer everything: set tls_dir to a \

@@ -75,6 +75,12 @@ macro_rules! settings {
 }
 
 impl Config {
+    /// Returns whether machines that are not trusted may reach a listener.
+    #[must_use]
+    pub fn exposes(&self, listener: SocketAddr) -> bool {
+        !self.allow_insecure && !listener.ip().to_canonical().is_loopback()
+    }
+
     /// Returns the folder with the files of a member, if there is one.
     #[must_use]
     pub fn tls_folder(&self) -> Option<PathBuf> {

@@ -46,6 +46,8 @@ pub struct Guard(Arc<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     files: Option<Files>,
+    /// Whether machines that are not trusted may reach the port for members.
+    is_exposed: bool,
     clock: Arc<Clock>,
     /// The certificates in use.
     loaded: watch::Sender<Option<Arc<tls::Loaded>>>,
@@ -70,7 +72,8 @@ impl Guard {
     /// A file is missing or invalid, or they do not fit together.
     pub fn new(config: &Config) -> Result<Self, tls::Error> {
         let clock = Arc::default();
-        let guard = Self(Arc::new(Inner { files: Files::open(config, &clock)?, clock, ..Inner::default() }));
+        let (files, is_exposed) = (Files::open(config, &clock)?, config.exposes(config.peer_listen));
+        let guard = Self(Arc::new(Inner { files, is_exposed, clock, ..Inner::default() }));
         guard.update(|standing| standing.requires_tls = config.tls_mode == TlsMode::Required);
         guard.read_files();
         Ok(guard)

@@ -60,8 +60,10 @@ impl Guard {
     pub(crate) fn follow(&self, handle: &Handle, requests: RequestSender, runtime: &Runtime) {
         let (guard, mut applied) = (self.clone(), handle.policy());
         self.follow_policy(applied.clone());
-        let roster = self.0.summary.get_or_init(|| handle.summary()).borrow().roster.clone();
-        self.update(|standing| standing.roster = roster);
+        let Summary { roster, identity, .. } =
+            self.0.summary.get_or_init(|| handle.summary()).borrow().clone();
+        let is_unclaimed = self.0.is_exposed && identity.member.is_none();
+        self.update(|standing| (standing.roster, standing.started_unclaimed) = (roster, is_unclaimed));
         runtime.spawn(async move {
             while applied.changed().await.is_ok() {
                 guard.update(|_| {});

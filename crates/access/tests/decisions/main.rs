@@ -65,6 +65,7 @@ fn every_planted_bug_is_caught() {
             }
             Canary::RemovedMemberAccepted => standing::only_members_known_to_be_removed_are_refused,
             Canary::StrangerAdministers => standing::no_stranger_administers_in_any_mode,
+            Canary::StrangerClaims => standing::no_stranger_claims_an_empty_node,
             Canary::StageWithoutMembers => stages::members_understand_each_other_through_all_changes,
         };
         let _planted = Planted::new(Some(*canary));

@@ -92,3 +92,15 @@ pub(crate) fn no_stranger_administers_in_any_mode() {
         }
     }
 }
+
+#[test]
+pub(crate) fn no_stranger_claims_an_empty_node() {
+    let mut empty = Gate::default();
+    (empty.standing.is_certified, empty.standing.started_unclaimed) = (true, true);
+    let plain = empty.admit(&Origin::Plain(Port::Peer), &Caller::Anonymous, Audience::Members, START);
+    assert_eq!(plain, Err(Refusal::Plain));
+    assert!(empty.accepts_plain(Port::Client));
+    let mut off = gate(1, Policy { tls: TlsMode::Off.into(), ..Policy::default() }, MemberTls::Unused);
+    off.standing.started_unclaimed = true;
+    assert!(off.accepts_plain(Port::Peer), "the policy decides once it is known");
+}
