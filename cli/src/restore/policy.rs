@@ -30,9 +30,8 @@ impl PolicyArgs {
         chain: &Chain,
         nodes: &[Founder],
     ) -> Result<Option<Policy>, Failure> {
-        let then = chain.last().policy.clone();
-        if self.open || self.with_policy {
-            return Ok(then.filter(|_| self.with_policy));
+        if self.open {
+            return Ok(None);
         }
         // Data from before a cluster was closed is as secret as the rest.
         let layers = catalog.layers.iter().filter(|layer| layer.cluster_id == chain.base.cluster_id);
@@ -42,8 +41,12 @@ impl PolicyArgs {
             }
             _ => None,
         };
-        let policies = Vec::from_iter(then.into_iter().chain(latest));
-        Ok(policies.iter().any(stage::is_closed).then(|| closed_modes(&policies, nodes)))
+        let then = chain.last().policy.clone();
+        let policies = Vec::from_iter(then.clone().into_iter().chain(latest));
+        // Grants and token issuers may have been revoked since, and they can appoint administrators.
+        let base = then.filter(|_| self.with_policy);
+        let is_needed = base.is_some() || policies.iter().any(stage::is_closed);
+        Ok(is_needed.then(|| tightened(base.unwrap_or_default(), &policies, nodes)))
     }
 
     /// Says what is left to do about the policy after a restore.
@@ -58,27 +61,28 @@ impl PolicyArgs {
     }
 }
 
-/// Returns the strictest modes of some policies and of the nodes, since a policy replaces the modes that a node was
-/// started with. Grants and token issuers are left out: they may have been revoked, and they can appoint administrators.
-fn closed_modes(policies: &[Policy], nodes: &[Founder]) -> Policy {
-    let mut closed = Policy {
-        audit: policies.iter().any(|policy| policy.audit),
-        max_token_seconds: policies.iter().rev().find_map(|policy| policy.max_token_seconds),
-        ..Policy::default()
-    };
+/// Gives a policy the strictest modes of some others and of the nodes, whose own modes it is going to replace.
+fn tightened(mut closed: Policy, policies: &[Policy], nodes: &[Founder]) -> Policy {
+    closed.audit = policies.iter().any(|policy| policy.audit);
+    closed.max_token_seconds = policies.iter().rev().find_map(|policy| policy.max_token_seconds);
     let mut modes = nodes.iter().filter_map(|node| node.status.security.as_ref());
     if policies.iter().any(|of| of.tls() == TlsMode::Required) || modes.clone().any(|of| of.tls_required) {
         closed.set_tls(TlsMode::Required);
     }
     if policies.iter().any(|of| of.access() == AccessMode::Enforced) || modes.any(|of| of.access_enforced) {
         closed.set_access(AccessMode::Enforced);
+        if closed.tls() == TlsMode::Off {
+            closed.set_tls(TlsMode::Permissive);
+        }
     }
     closed
 }
 
-/// Returns whether a restore that has begun has this policy.
+/// Returns whether a restore that has begun was given the same options. The modes of a source that lives on may have
+/// changed since.
 pub fn is_planned(policy: Option<&Policy>, plan: &FoundingPlan) -> bool {
-    StoredPolicy::decode(plan.policy.clone()).is_ok_and(|stored| stored.policy.as_ref() == policy)
+    let Ok(stored) = StoredPolicy::decode(plan.policy.clone()) else { return false };
+    stored.policy.as_ref().map(|of| &of.grants) == policy.map(|of| &of.grants)
 }
 
 /// Returns a policy as a cluster of these nodes stores it, already in effect.

@@ -146,6 +146,7 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     for (choice, expected) in [
         (&[][..], [false, false]),
         (&["--layer", &while_open], [false, false]),
+        (&["--layer", &while_open, "--with-policy"], [false, false]),
         (&["--with-policy"], [false, true]),
         (&["--open"], [true, true]),
     ] {
