@@ -65,6 +65,7 @@ impl Apply {
             let prepared = prepare(&founders).await.map_err(left_halted)?;
             // The changes themselves stay on the nodes, because this output often ends up in a log.
             if prepared.iter().any(|of| !of.discarded.is_empty()) {
+                check_version(&founders.nodes).map_err(left_halted)?;
                 tell("doubtful transactions are discarded: `kvctl recover discarded` prints their changes");
             }
         }
@@ -115,6 +116,18 @@ impl Apply {
             founder.peer_address = peer_address(&node.endpoint, &node.status);
         }
         Ok(plan)
+    }
+}
+
+/// Nodes of another version may not keep what they discard.
+fn check_version(nodes: &[Founder]) -> Result<(), Failure> {
+    match nodes.iter().find(|node| node.status.version != env!("CARGO_PKG_VERSION")) {
+        Some(Founder { endpoint, status, .. }) => Err(Failure::Refused(format!(
+            "{endpoint} runs version {}: repeat this with the kvctl of that version, so that the changes of doubtful \
+             transactions are not lost",
+            status.version
+        ))),
+        None => Ok(()),
     }
 }
 
