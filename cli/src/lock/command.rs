@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use rustix::process::{Pid, Signal, getpgrp, getpid, set_child_subreaper};
 use tokio::process::{Child, Command};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::Lock;
 use super::guard::{self, Message};
@@ -88,15 +88,19 @@ impl Running {
         let status =
             self.guard.wait().await.map_err(|error| Failure::local("waiting for the command", error))?;
         let Some(signal) = status.signal() else { return Ok(exit_code(status.code().unwrap_or(1))) };
-        loop {
-            let mut orphans = descendants();
-            orphans.retain(|process| !process.is_zombie && !self.inherited.contains(&process.id));
-            if orphans.is_empty() {
-                return Ok(killed_by(signal));
+        let killed = async {
+            loop {
+                let mut orphans = descendants();
+                orphans.retain(|process| !process.is_zombie && !self.inherited.contains(&process.id));
+                if orphans.is_empty() {
+                    return;
+                }
+                send(Signal::KILL, &orphans, getpgrp());
+                sleep(guard::AGAIN).await;
             }
-            send(Signal::KILL, &orphans, getpgrp());
-            sleep(guard::AGAIN).await;
-        }
+        };
+        timeout(guard::LINGERING, killed).await.ok();
+        Ok(killed_by(signal))
     }
 
     /// Asks the command and its children to end, and kills those that do not.

@@ -28,6 +28,8 @@ use crate::signals::Signals;
 pub const NAME: &str = "kv-lock-guard";
 /// The pause between two rounds of SIGKILL.
 pub const AGAIN: Duration = Duration::from_millis(10);
+/// How long to go on with them.
+pub const LINGERING: Duration = Duration::from_secs(5);
 
 #[derive(Parser, Debug)]
 pub struct Arguments {
@@ -89,6 +91,15 @@ async fn next(messages: &mut Lines<BufReader<pipe::Receiver>>) -> Option<Message
     serde_json::from_str(&messages.next_line().await.ok()??).ok()
 }
 
+fn descendant_ids() -> String {
+    Vec::from_iter(descendants().iter().take(10).map(|process| process.id.to_string())).join(", ")
+}
+
+/// Prints a message on another thread, because the guard must not wait for whoever reads it.
+fn tell_later(message: String) {
+    tokio::task::spawn_blocking(|| tell(message));
+}
+
 /// The command, and all processes that it has started.
 struct Family {
     command: Option<Pid>,
@@ -147,10 +158,9 @@ impl Family {
 
     fn tell_of_children(&mut self) {
         self.has_told = true;
-        let ids = Vec::from_iter(descendants().iter().take(10).map(|process| process.id.to_string()));
-        tell(format!(
-            "the command has ended, but the lock is held until the processes that it has started do too: {}",
-            ids.join(", ")
+        let ids = descendant_ids();
+        tell_later(format!(
+            "the command has ended, but the lock is held until the processes that it has started do too: {ids}"
         ));
     }
 
@@ -171,9 +181,17 @@ impl Family {
             }
         };
         timeout(grace, asked).await.ok();
-        while self.reap() {
-            send(Signal::KILL, &descendants(), self.shared_group);
-            sleep(AGAIN).await;
+        let killed = async {
+            while self.reap() {
+                send(Signal::KILL, &descendants(), self.shared_group);
+                sleep(AGAIN).await;
+            }
+        };
+        if timeout(LINGERING, killed).await.is_err() {
+            let ids = descendant_ids();
+            tell(format!(
+                "these processes cannot be killed, as under sudo, and run on without the lock: {ids}"
+            ));
         }
     }
 }
