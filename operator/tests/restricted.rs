@@ -102,7 +102,11 @@ fn every_pod_that_people_are_shown_is_restricted() {
         }
     }
     checked.sort();
-    assert_eq!(checked, ["Deployment", "Deployment"], "update this list when a manifest with a pod is added");
+    assert_eq!(
+        checked,
+        ["Deployment", "Deployment", "Job"],
+        "update this list when a manifest with a pod is added"
+    );
 }
 
 #[test]
