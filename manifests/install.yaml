@@ -759,9 +759,9 @@ spec:
             properties:
               access:
                 description: |-
-                  Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that are
-                  not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster is
-                  Open.
+                  Whether the grants of KvAccess objects count. Enforced: calls that are not granted are refused. Report: they are
+                  counted. Open: everybody may read and write all keys. Administration always needs its right. If this is not set, a new
+                  cluster is Enforced, and any other keeps its mode.
                 enum:
                 - Open
                 - Report
@@ -1314,7 +1314,7 @@ spec:
                   type: object
                 type: array
               maxTokenLifetime:
-                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.'
+                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: 24h.'
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -1816,8 +1816,17 @@ spec:
               sql:
                 description: |-
                   Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
-                  keeps the tables.
+                  keeps the tables and the password.
                 properties:
+                  passwordSecret:
+                    description: |-
+                      Secret whose entry `password` is the password of the superuser `admin`, so that a rebuilt cluster has the same one.
+                      Default: the operator makes a password.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: sql.passwordSecret must be the name of a Secret in the namespace of the KvCluster
+                      rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
                   replicas:
                     default: 2
                     description: Number of gateways, from 0 to 100.
@@ -1941,23 +1950,30 @@ spec:
                       rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('3m')
                   mode:
                     description: |-
-                      Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
-                      operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
-                      needs its quotes.
+                      Required: clients have to use TLS. Permissive: they may. Off means the same as Permissive, because members and the
+                      operator always use TLS. If this is not set, a new cluster is Required, and any other keeps its mode.
                     enum:
                     - Permissive
                     - Required
                     - 'Off'
                     type: string
                   secrets:
-                    description: |-
-                      Your own certificates for the client port, in Secrets beside the KvCluster. Members and the operator always use
-                      the cluster's own authority.
+                    description: Your own authority and certificates, in Secrets beside the KvCluster.
                     properties:
+                      authority:
+                        description: |-
+                          Secret with the self-signed certificate (tls.crt) and the key (tls.key) of the cluster's authority, so that a
+                          rebuilt cluster has the same one. Its key gives every right: use it for nothing else. Default: the operator makes
+                          an authority.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.authority must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
                       clientAuthority:
                         description: |-
-                          Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-                          a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
+                          Secret whose ca.crt has the authorities that sign certificates of clients, besides the cluster's own. An
+                          authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -2091,10 +2107,6 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: access cannot be Enforced while tls.mode is Off, because anybody could pose as a member
-              rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
-            - message: 'sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
-              rule: '!has(self.sql) || has(self.access)'
             - message: ranges.rules can only name regions that are in spec.regions
               rule: '!has(self.ranges) || !has(self.ranges.rules) || self.ranges.rules.all(rule, has(self.regions) && rule.regions.all(name, name in self.regions) && (!has(rule.readers) || rule.readers.all(name, name in self.regions)))'
           status:
@@ -2544,6 +2556,8 @@ spec:
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$') && !self.metadata.name.endsWith('-peers')
         - message: the names of a KvCluster and of a region can have at most 59 characters together
           rule: '!has(self.spec.regions) || self.spec.regions.all(name, size(self.metadata.name) + size(name) <= 59)'
+        - message: 'to add sql to an open cluster, set access: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
+          rule: '!has(self.spec.sql) || has(self.spec.access) || has(oldSelf.spec.sql) || !has(oldSelf.status) || !has(oldSelf.status.security) || oldSelf.status.security.?accessEnforced.orValue(false)'
     served: true
     storage: true
     subresources:
