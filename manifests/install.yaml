@@ -202,6 +202,15 @@ spec:
           spec:
             description: The backup to take.
             properties:
+              besideOthers:
+                description: |-
+                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+                  from. The condition Ready names the id when it is needed.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'besideOthers must be the id of a cluster: 32 hexadecimal digits in lower case'
+                  rule: self.matches('^[0-9a-f]{32}$')
               bytesPerSecond:
                 description: 'Maximum rate at which keys and values are read. Default: no limit.'
                 format: int64
@@ -218,13 +227,18 @@ spec:
               place:
                 description: The bucket to write to.
                 properties:
+                  caSecret:
+                    description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   credentialsSecret:
                     description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                     maxLength: 253
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -232,10 +246,13 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                     maxLength: 253
                     minLength: 1
                     type: string
+                  unencrypted:
+                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                     maxLength: 512
@@ -249,6 +266,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'place needs credentialsSecret, or machineCredentials: true'
                   rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                - message: set either place.keySecret or place.unencrypted
+                  rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
               type:
                 default: Standalone
                 description: What to take.
@@ -378,12 +397,23 @@ spec:
             description: When to take backups, and how long to keep them.
             properties:
               bases:
-                description: 'When to take a full copy: five cron fields in UTC, as in `0 2 * * 0`.'
+                description: 'When to take a full copy: a CronJob''s schedule in UTC, as in `0 2 * * 0` or `@weekly`.'
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
+              besideOthers:
+                description: |-
+                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
+                  from. The condition Ready names the id when it is needed.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: 'besideOthers must be the id of a cluster: 32 hexadecimal digits in lower case'
+                  rule: self.matches('^[0-9a-f]{32}$')
               bytesPerSecond:
                 description: 'Maximum rate at which keys and values are read. Default: no limit.'
                 format: int64
@@ -397,8 +427,10 @@ spec:
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
               cluster:
                 description: Name of the KvCluster, in the same namespace.
                 maxLength: 40
@@ -408,7 +440,9 @@ spec:
                 - message: 'cluster cannot be changed: create another schedule'
                   rule: self == oldSelf
               keepFor:
-                description: 'How long every moment stays restorable, as in `30d`. Default: for ever.'
+                description: |-
+                  How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
+                  that share a place all follow the longest.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -418,14 +452,18 @@ spec:
                 description: Takes the changes every 10 s instead, in a Deployment. The status follows every 5 minutes.
                 type: boolean
               maxAge:
-                description: 'Age of the newest restorable moment at which an alert fires. Default: `3h`, or `30m` with `log`.'
+                description: |-
+                  Age of the newest restorable moment at which Ready turns false and an alert fires. Default: 2 hours more than
+                  the longest pause between runs and at least `3h`, or `30m` with `log`.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
                 - message: an age must be a number of minutes, hours or days, as in 30m, 3h or 8d
                   rule: self.matches('^[1-9][0-9]{0,4}[mhd]$')
               maxTrialAge:
-                description: 'Age of the last successful trial at which an alert fires. Default: `8d`.'
+                description: |-
+                  Age of the last successful trial at which an alert fires. Default: a day more than the longest pause between
+                  trials, and at least `8d`.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -434,13 +472,18 @@ spec:
               place:
                 description: The bucket to write to.
                 properties:
+                  caSecret:
+                    description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   credentialsSecret:
                     description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                     maxLength: 253
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -448,10 +491,13 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`.
+                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                     maxLength: 253
                     minLength: 1
                     type: string
+                  unencrypted:
+                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                     maxLength: 512
@@ -465,16 +511,20 @@ spec:
                 x-kubernetes-validations:
                 - message: 'place needs credentialsSecret, or machineCredentials: true'
                   rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                - message: set either place.keySecret or place.unencrypted
+                  rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
               suspend:
-                description: Starts no more runs, and stops the log. A pause of more than a day leaves a gap.
+                description: Starts no more runs, and stops the log. A pause of more than three days leaves a gap.
                 type: boolean
               trials:
                 description: 'When to prove the newest base by a trial restore. Default: never.'
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
-                - message: a schedule needs five cron fields (minute, hour, day, month, weekday), as in "0 2 * * *"
-                  rule: self.matches('^ *[-0-9*,/]+( +[-0-9A-Za-z*?,/]+){4} *$')
+                - message: a schedule needs five cron fields (minute, hour, day, month, weekday) in UTC, as in "0 2 * * *", or a macro such as @daily
+                  rule: self.trim().matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every ([0-9.]+(h|m|s|ms))+)|[-0-9*?,/]+([[:space:]]+[-0-9A-Za-z*?,/]+){4})$')
+                - message: a schedule must not name a day that its months do not have, because it would never run
+                  rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
             required:
             - bases
             - cluster
@@ -488,8 +538,11 @@ spec:
           status:
             description: What the place holds of the cluster, as the last successful run has read it.
             properties:
+              clusterId:
+                description: The id of the cluster that they describe. A restore or a recovery gives the cluster a new one.
+                type: string
               conditions:
-                description: Ready says whether there is a backup and the last runs have succeeded, or why not.
+                description: Ready says whether this cluster has a recent backup and the last runs have succeeded, or why not.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -531,6 +584,30 @@ spec:
                 description: The end of the last gap, in which nothing can be restored.
                 format: date-time
                 type: string
+              lastRuns:
+                description: How the last attempt of each kind of run has ended, even if its Job is gone.
+                items:
+                  description: An attempt of a run.
+                  properties:
+                    failure:
+                      description: Why it has failed. Absent if it has succeeded.
+                      type: string
+                    inputs:
+                      description: A hash of its settings. A run that has failed is repeated at once when they change.
+                      type: string
+                    run:
+                      description: 'Its kind: base, changes, trial or list.'
+                      type: string
+                    started:
+                      description: When it began.
+                      format: date-time
+                      type: string
+                  required:
+                  - inputs
+                  - run
+                  - started
+                  type: object
+                type: array
               newest:
                 description: The newest moment in these.
                 format: date-time
@@ -538,8 +615,11 @@ spec:
               place:
                 description: The place that the other fields describe.
                 type: string
+              pruneError:
+                description: Why the last backup could not delete the layers that are no longer needed.
+                type: string
               readAt:
-                description: When it was read.
+                description: When the place was read.
                 format: date-time
                 type: string
               restorable:
@@ -558,6 +638,10 @@ spec:
                   - to
                   type: object
                 type: array
+              since:
+                description: When the place or the cluster last changed, so that the earlier backups no longer counted.
+                format: date-time
+                type: string
               verified:
                 description: When a trial restore last succeeded.
                 format: date-time
@@ -675,9 +759,9 @@ spec:
             properties:
               access:
                 description: |-
-                  Whether the grants of KvAccess objects count. Open: everybody may do everything. Report: the same, but calls that are
-                  not granted are counted. Enforced: they are refused. If this is not set, the mode stays as it is; a new cluster is
-                  Open.
+                  Whether the grants of KvAccess objects count. Enforced: calls that are not granted are refused. Report: they are
+                  counted. Open: everybody may read and write all keys. Administration always needs its right. If this is not set, a new
+                  cluster is Enforced, and any other keeps its mode.
                 enum:
                 - Open
                 - Report
@@ -1230,7 +1314,7 @@ spec:
                   type: object
                 type: array
               maxTokenLifetime:
-                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: no limit.'
+                description: 'Refuses tokens of ServiceAccounts that were issued for longer than this, as in `2h`. Default: 24h.'
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -1603,7 +1687,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: restoreFrom.at must be latest, a timestamp, or a time with its zone, as in 2026-03-01T09:30:00Z
-                      rule: self.matches('^(latest|[0-9]{17,20}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[-+][0-9:]+))$')
+                      rule: self.trim().matches('(?i)^(latest|[0-9]{17,20})$|[0-9]:[0-9]{2}[0-9:.,]* *([AP]M )?(Z|UT|GMT|[-+][0-9])')
                   clockAbove:
                     description: Opens the clock above this timestamp in quotes, such as the highest fencing token that other systems have seen.
                     maxLength: 20
@@ -1612,10 +1696,26 @@ spec:
                     - message: restoreFrom.clockAbove must be a timestamp
                       rule: self.matches('^[0-9]+$')
                   cluster:
-                    description: 'The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id.'
+                    description: |-
+                      The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
                     maxLength: 256
                     minLength: 1
                     type: string
+                  discard:
+                    description: |-
+                      Id of a later cluster of this name whose data is given up. A restore stops and names this id if `at`, `layer` or
+                      `cluster` would leave out such a cluster, as they do if they were meant for an earlier restore.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'restoreFrom.discard must be the id of a cluster: 32 hexadecimal digits in lower case'
+                      rule: self.matches('^[0-9a-f]{32}$')
+                  ifExists:
+                    description: |-
+                      Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
+                      disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+                    type: boolean
                   layer:
                     description: Takes only this layer and those that lead to it, to choose at a fork.
                     maxLength: 32
@@ -1624,13 +1724,18 @@ spec:
                   place:
                     description: The bucket with the backup.
                     properties:
+                      caSecret:
+                        description: Secret whose entry `ca.crt` has the private authority that has signed the certificate of the bucket's server.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
                       credentialsSecret:
                         description: Secret whose entries become variables of kvctl, such as `AWS_ACCESS_KEY_ID`.
                         maxLength: 253
                         minLength: 1
                         type: string
                       keySecret:
-                        description: Secret whose entry `keys` is the key file of an encrypted backup.
+                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1638,10 +1743,13 @@ spec:
                         description: Uses the credentials of the pod or its machine.
                         type: boolean
                       serviceAccountName:
-                        description: ServiceAccount of the pods, for `machineCredentials`.
+                        description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
                         maxLength: 253
                         minLength: 1
                         type: string
+                      unencrypted:
+                        description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                        type: boolean
                       url:
                         description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
                         maxLength: 512
@@ -1655,6 +1763,8 @@ spec:
                     x-kubernetes-validations:
                     - message: 'place needs credentialsSecret, or machineCredentials: true'
                       rule: has(self.credentialsSecret) || has(self.machineCredentials) && self.machineCredentials
+                    - message: set either place.keySecret or place.unencrypted
+                      rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
                   without:
                     description: Damaged layers to leave out.
                     items:
@@ -1706,8 +1816,17 @@ spec:
               sql:
                 description: |-
                   Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
-                  keeps the tables.
+                  keeps the tables and the password.
                 properties:
+                  passwordSecret:
+                    description: |-
+                      Secret whose entry `password` is the password of the superuser `admin`, so that a rebuilt cluster has the same one.
+                      Default: the operator makes a password.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: sql.passwordSecret must be the name of a Secret in the namespace of the KvCluster
+                      rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
                   replicas:
                     default: 2
                     description: Number of gateways, from 0 to 100.
@@ -1831,23 +1950,30 @@ spec:
                       rule: self.matches('^[1-9][0-9]{0,5}(ms|s|m|h)$') && duration(self) >= duration('3m')
                   mode:
                     description: |-
-                      Permissive: members and the operator use TLS, and clients may. Required: everybody has to. Off: members and the
-                      operator do not. If this is not set, the mode stays as it is; a new cluster is Permissive. In YAML, "Off"
-                      needs its quotes.
+                      Required: clients have to use TLS. Permissive: they may. Off means the same as Permissive, because members and the
+                      operator always use TLS. If this is not set, a new cluster is Required, and any other keeps its mode.
                     enum:
                     - Permissive
                     - Required
                     - 'Off'
                     type: string
                   secrets:
-                    description: |-
-                      Your own certificates for the client port, in Secrets beside the KvCluster. Members and the operator always use
-                      the cluster's own authority.
+                    description: Your own authority and certificates, in Secrets beside the KvCluster.
                     properties:
+                      authority:
+                        description: |-
+                          Secret with the self-signed certificate (tls.crt) and the key (tls.key) of the cluster's authority, so that a
+                          rebuilt cluster has the same one. Its key gives every right: use it for nothing else. Default: the operator makes
+                          an authority.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: tls.secrets.authority must be the name of a Secret in the namespace of the KvCluster
+                          rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
                       clientAuthority:
                         description: |-
-                          Secret whose ca.crt has the authorities that sign certificates of clients. Default: the Secret `server`, if it has
-                          a ca.crt. An authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
+                          Secret whose ca.crt has the authorities that sign certificates of clients, besides the cluster's own. An
+                          authority that is replaced stays trusted for a third of `tls.certificateLifetime`.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1981,10 +2107,6 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: access cannot be Enforced while tls.mode is Off, because anybody could pose as a member
-              rule: '!(has(self.access) && self.access == ''Enforced'' && has(self.tls) && has(self.tls.mode) && self.tls.mode == ''Off'')'
-            - message: 'sql needs access to be set: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
-              rule: '!has(self.sql) || has(self.access)'
             - message: ranges.rules can only name regions that are in spec.regions
               rule: '!has(self.ranges) || !has(self.ranges.rules) || self.ranges.rules.all(rule, has(self.regions) && rule.regions.all(name, name in self.regions) && (!has(rule.readers) || rule.readers.all(name, name in self.regions)))'
           status:
@@ -2342,6 +2464,9 @@ spec:
               restore:
                 description: The restore that the cluster started from.
                 properties:
+                  foundNoBackup:
+                    description: Whether the cluster has started empty, because the place had no backup of it.
+                    type: boolean
                   layer:
                     description: The last layer of the chain.
                     type: string
@@ -2431,6 +2556,8 @@ spec:
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$') && !self.metadata.name.endsWith('-peers')
         - message: the names of a KvCluster and of a region can have at most 59 characters together
           rule: '!has(self.spec.regions) || self.spec.regions.all(name, size(self.metadata.name) + size(name) <= 59)'
+        - message: 'to add sql to an open cluster, set access: unless that is Enforced, whoever reaches the members can bypass the passwords of SQL'
+          rule: '!has(self.spec.sql) || has(self.spec.access) || has(oldSelf.spec.sql) || !has(oldSelf.status) || !has(oldSelf.status.security) || oldSelf.status.security.?accessEnforced.orValue(false)'
     served: true
     storage: true
     subresources:

@@ -6,7 +6,9 @@ mod etcd;
 mod node;
 mod ranges;
 mod regions;
+mod schedules;
 mod security;
+mod sql;
 mod world;
 
 use std::sync::Arc;
