@@ -113,7 +113,7 @@ impl Args {
             return Err(Failure::Usage("a socket does not serve etcd's API: set --endpoints".to_owned()));
         }
         // A node that is halted has no socket.
-        let may_halt = matches!(self.command, Command::Recover(_))
+        let may_halt = matches!(&self.command, Command::Recover(recover) if recover.may_halt())
             || matches!(&self.command, Command::Restore(restore) if restore.prefix.is_none());
         if may_halt && socket.is_some() {
             return Err(Failure::Usage("this command cannot use a socket: set --admin-endpoint".to_owned()));
@@ -361,7 +361,7 @@ pub struct Get {
 #[derive(ClapArgs, Debug)]
 pub struct Freshness {
     /// Read the state at this timestamp
-    #[arg(long, conflicts_with = "stale")]
+    #[arg(long, conflicts_with = "stale", value_parser = crate::moment::timestamp)]
     pub at: Option<u64>,
     /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
     #[arg(long, value_parser = spelling::duration)]
