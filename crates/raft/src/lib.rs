@@ -67,6 +67,7 @@ pub use output::{
     SnapshotFetch,
 };
 pub use raft::Raft;
+pub use reads::Confirmation;
 pub use restore::{Restored, bootstrap};
 pub use settings::{ReadMode, Settings, SettingsError};
 pub use snapshot::TRANSFER_SILENCE;

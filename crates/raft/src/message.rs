@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::entry::{Entry, SnapshotMeta};
 use crate::identity::{Boot, DiskId, Header};
+use crate::reads::Confirmation;
 use crate::types::{
     CampaignId, LogIndex, LogPosition, MAX_NUMBER, RangeId, ReadId, ReplicaId, Round, SnapshotId, Term,
 };
@@ -214,6 +215,24 @@ pub struct SnapshotReply {
 pub struct ReadRequest {
     /// The id of the request, echoed by the reply.
     pub id: ReadId,
+}
+
+impl ReadRequest {
+    /// The bit of the id that asks the leader not to use its lease. It is part of the id because leaders of version
+    /// 0.2.0 refuse a message with another field, but echo any id.
+    const WITHOUT_LEASE: u64 = 1 << 62;
+
+    /// Creates a request. With [`Confirmation::Round`], the leader must not answer from its lease.
+    pub(crate) fn new(id: ReadId, confirmation: Confirmation) -> Self {
+        match confirmation {
+            Confirmation::Lease => Self { id },
+            Confirmation::Round => Self { id: ReadId(id.0 | Self::WITHOUT_LEASE) },
+        }
+    }
+
+    pub(crate) fn confirmation(self) -> Confirmation {
+        if self.id.0 & Self::WITHOUT_LEASE == 0 { Confirmation::Lease } else { Confirmation::Round }
+    }
 }
 
 /// The reply to a `ReadRequest`: the index that the follower must have applied before it serves the reads.

@@ -11,6 +11,16 @@ use crate::raft::Raft;
 use crate::role::{ReplyTo, Role};
 use crate::types::{LogIndex, NodeId, ReadId, Round, Time};
 
+/// How the leader makes sure that it still leads, before it confirms a read. The later variant is the stricter one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum Confirmation {
+    /// By its lease if it has one, and otherwise by a round of heartbeats.
+    #[default]
+    Lease,
+    /// Always by a round of heartbeats, which does not depend on clocks.
+    Round,
+}
+
 /// Where a read comes from.
 #[derive(Clone, Copy, Debug)]
 enum Origin {
@@ -52,6 +62,8 @@ impl LeaderReads {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardedReads {
     queued: Vec<u64>,
+    /// The strictest confirmation that one of the queued reads needs.
+    confirmation: Confirmation,
     asked: VecDeque<(ReadId, Time, Vec<u64>)>,
 }
 
@@ -77,15 +89,29 @@ impl Raft {
     /// # Errors
     /// Returns an error if the read was refused, in which case `token` does not come back.
     pub fn read_index(&mut self, now: Time, token: u64) -> Result<(), ReadError> {
+        self.read_index_by(now, token, Confirmation::Lease)
+    }
+
+    /// Like [`Raft::read_index`], with a choice of how the read is confirmed.
+    ///
+    /// # Errors
+    /// The same as for [`Raft::read_index`].
+    pub fn read_index_by(
+        &mut self,
+        now: Time,
+        token: u64,
+        confirmation: Confirmation,
+    ) -> Result<(), ReadError> {
         self.advance(now);
         self.check_read_budget()?;
         match &mut self.role {
             Role::Leader(_) => {
-                self.read_as_leader(Origin::Local(token));
+                self.read_as_leader(Origin::Local(token), confirmation);
                 Ok(())
             }
             Role::Follower(follower) if follower.leader.is_some() => {
                 follower.reads.queued.push(token);
+                follower.reads.confirmation = follower.reads.confirmation.max(confirmation);
                 Ok(())
             }
             Role::LostDisk => Err(ReadError::LostDisk),
@@ -103,10 +129,10 @@ impl Raft {
         if of_role + self.confirmed_reads.len() >= limit { Err(ReadError::Busy { limit }) } else { Ok(()) }
     }
 
-    fn read_as_leader(&mut self, origin: Origin) {
+    fn read_as_leader(&mut self, origin: Origin, confirmation: Confirmation) {
         let before_noop = self.planted(Canary::ReadBeforeNoop) || self.planted(Canary::LeaseBeforeNoop);
         // Check the lease now, after the request has arrived (§6.4.1).
-        if let Some(index) = self.lease_read_index() {
+        if let Some(index) = self.lease_read_index().filter(|_| confirmation == Confirmation::Lease) {
             self.counters.lease_reads += 1;
             self.confirm(origin, index, true);
             return;
@@ -164,11 +190,11 @@ impl Raft {
                 // Ids keep rising across the terms of this boot, so that a late reply cannot answer another
                 // request.
                 self.last_read = ReadId(self.last_read.0 + 1);
-                let id = self.last_read;
+                let request =
+                    ReadRequest::new(self.last_read, std::mem::take(&mut follower.reads.confirmation));
                 let tokens = std::mem::take(&mut follower.reads.queued);
-                follower.reads.asked.push_back((id, self.now, tokens));
-                let body = Body::ReadRequest(ReadRequest { id });
-                self.send(leader.target, leader.replica, self.term(), body);
+                follower.reads.asked.push_back((request.id, self.now, tokens));
+                self.send(leader.target, leader.replica, self.term(), Body::ReadRequest(request));
             }
             Role::PreCandidate(_) | Role::Candidate(_) | Role::LostDisk => {}
         }
@@ -239,7 +265,7 @@ impl Raft {
 
     pub(crate) fn on_read_request(&mut self, from: &ReplyTo, request: ReadRequest) {
         if self.confirms_for(from.target.node) && self.check_read_budget().is_ok() {
-            self.read_as_leader(Origin::Remote(*from, request.id));
+            self.read_as_leader(Origin::Remote(*from, request.id), request.confirmation());
         } else {
             self.reply(from, Gate::HardState, |to_boot| {
                 Body::ReadReply(ReadReply { to_boot, id: request.id, index: None })

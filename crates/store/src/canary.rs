@@ -354,6 +354,14 @@ canaries::canaries! {
     TimersSurviveSnapshot,
     /// A new leader resets all timers.
     ElectionRenews,
+    /// A replica that has restarted does not ask the others for their timers.
+    RestartRenews,
+    /// A replica asks for the timers of the others only once, even if it has not caught up with them yet.
+    TimersAskedBeforeCatchUp,
+    /// A replica takes over the timer of another that has not applied the last keep-alive.
+    TakesOutdatedTimer,
+    /// A leader takes over the timer of a follower, although a keep-alive has reset its own.
+    LeaderTakesTimer,
     /// A lease expires although a transaction has locked its key.
     ExpiryIgnoresLocks,
     /// The holder of a lock writes without the condition on its version. Planted in the simulator's clients.
@@ -428,6 +436,10 @@ canaries::canaries! {
     ExpiryIgnoresRenewal,
     /// An etcd watch is canceled as compacted although it starts after the compaction.
     CancelsFutureWatch,
+    /// The leader's lease confirms a read of the etcd keyspace.
+    CatchesUpByLease,
+    /// The leader's lease confirms the outcome of an etcd command that changes nothing.
+    EtcdReplyByLease,
 }
 
 canaries::planting!();

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
-use super::LeaseName;
 use super::state::{Hold, Lease, Policy, RangeState, Recorded, Session, codec};
 use crate::canary::{Canary, planted};
 use crate::command::directory::Description;
@@ -12,7 +11,7 @@ use crate::command::effects::{Body, Change, DecodeError, Effects, Record, Sessio
 use crate::command::request::WriteOutcome;
 use crate::storage::engine::Batch;
 use crate::storage::key::{Local, encode_leased, encode_value, local, version};
-use crate::types::{ClusterVersion, Owner, Timestamp};
+use crate::types::{ClusterVersion, LeaseName, Owner, Timestamp};
 
 /// The changes of entries to the engine, and the results of their commands.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -8,15 +8,7 @@ use super::state::codec;
 use super::{Lease, RangeState};
 use crate::storage::engine::Batch;
 use crate::storage::key::lease;
-
-/// Names a lease of either keyspace. Those of etcd sort first, so a split leaves them in the first range.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum LeaseName {
-    /// The id of a lease in the etcd keyspace.
-    Etcd(i64),
-    /// The key of a native lease.
-    Key(Bytes),
-}
+use crate::types::LeaseName;
 
 /// Returns about how much memory a lease takes, with its timer.
 fn size(key: &[u8]) -> usize {

@@ -36,7 +36,6 @@ pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
 pub use flushed::{applied_in, flushed_applied};
 pub use founding::{NewCluster, NewRange};
 pub use kind::RangeKind;
-pub use leases::LeaseName;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
 pub use mvcc::gaps::{GapView, Gaps};
 pub use mvcc::hash::state_hash;

@@ -10,11 +10,11 @@ use super::{Replica, SHORT_MILLIS};
 use crate::canary::{Canary, planted};
 use crate::command::etcd::{Answer, Command, Revision, Revisions, Update};
 use crate::command::request::{Reply, RequestError, Requester, Token};
+use crate::range::GapView;
 use crate::range::etcd::{Reader, sweep};
 use crate::range::gc::Ages;
-use crate::range::{GapView, LeaseName};
 use crate::storage::engine::{Engine, View};
-use crate::types::Timestamp;
+use crate::types::{LeaseName, Timestamp};
 
 /// The maximum number of leases that end at once. Each takes an entry.
 const EXPIRIES: usize = 1_000;

@@ -77,7 +77,7 @@ use self::etcd::EtcdGc;
 use self::gc::Gc;
 use self::group::{LogSize, Quiescence, RaftGroup};
 use self::leadership::Leadership;
-use self::leases::Timers;
+use self::leases::{Inquiry, Timers};
 use self::requests::Pending;
 use self::reshape::Size;
 use self::snapshots::Snapshots;
@@ -97,6 +97,7 @@ pub struct Replica {
     recent: RecentChanges,
     gaps: Gaps,
     timers: Timers,
+    inquiry: Inquiry,
     quiescence: Quiescence,
     snapshots: Snapshots,
     gc: Gc,
@@ -127,6 +128,7 @@ impl Replica {
             recent: RecentChanges::after(&state),
             gaps: Gaps::new(settings.gap_keys),
             timers: Timers::start(&state, now.time),
+            inquiry: Inquiry::default(),
             // After a start, the store wakes the user ranges in turn.
             quiescence: Quiescence::new(
                 state.kind().may_quiesce() && state.is_initialized(),
@@ -293,6 +295,7 @@ impl Replica {
                 self.unpark(context, out);
                 self.wake_waiters(out);
                 self.share_cache(context);
+                self.ask_for_timers(context, out);
                 return Ok(!self.pending.has_late_reads() && !self.gaps.is_survey_due());
             };
             self.perform(context, *output, out)?;

@@ -58,6 +58,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             ControlMessage::Order(order) => {
                 self.with(now, order.range, |replica, context, out| replica.obey(context, order, out));
             }
+            ControlMessage::AskTimers(asked) => {
+                let page = self.replicas.get(asked.range).and_then(|of| of.timers_page(now.time, asked));
+                self.outbox
+                    .control_messages
+                    .extend(page.map(|page| (sender, ControlMessage::Timers(Box::new(page)))));
+            }
+            ControlMessage::Timers(page) => {
+                self.with(now, page.asked.range, |replica, _, _| {
+                    replica.told_timers(now.time, from.node, &page)
+                });
+            }
             ControlMessage::AskInventory(id) => self.tell_inventory(now, sender, id),
             ControlMessage::Inventory(id, inventory) => self.told_inventory(from.node, id, inventory),
             ControlMessage::LacksHalf { left, merge } => {

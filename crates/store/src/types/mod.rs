@@ -3,6 +3,7 @@
 mod bounds;
 mod cluster_version;
 pub mod codec;
+mod lease_name;
 mod lookup_map;
 mod owner;
 mod place;
@@ -13,6 +14,7 @@ mod ttl;
 pub use bounds::Bounds;
 pub(crate) use bounds::prefix_end;
 pub use cluster_version::ClusterVersion;
+pub use lease_name::LeaseName;
 pub use lookup_map::LookupMap;
 pub use owner::Owner;
 pub use place::{LOWEST_KEY, Place};

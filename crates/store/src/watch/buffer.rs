@@ -13,6 +13,11 @@ use crate::types::Timestamp;
 /// About how many bytes an event takes in each buffer that has it.
 const ENTRY_BYTES: usize = 16;
 
+/// Returns the size of an event with its value, even if that is left out for now.
+pub(super) fn full_size(event: &Event) -> usize {
+    event.size() + if let Content::Omitted { bytes } = event.content { bytes } else { 0 }
+}
+
 /// The memory that the buffers of a node use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory(Arc<AtomicUsize>);
@@ -168,9 +173,8 @@ impl Buffer {
     ) -> impl Iterator<Item = &Arc<Shared>> {
         let (most, mut bytes) = (limits.page_bytes, 0);
         self.events.iter().take(limits.page_keys).take_while(move |shared| {
-            let omitted = if let Content::Omitted { bytes } = shared.event.content { bytes } else { 0 };
             let is_first = bytes == 0;
-            bytes += shared.event.size() + omitted;
+            bytes += full_size(&shared.event);
             shared.event.version <= frontier && (is_first || bytes <= most)
         })
     }

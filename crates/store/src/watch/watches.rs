@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::Time;
 
-use super::buffer::Memory;
+use super::buffer::{Memory, full_size};
 use super::feeds::Feeds;
 use super::requests::{Asker, Purpose, Requests};
 use super::spans::Spans;
@@ -110,7 +110,8 @@ impl Watches {
     }
 
     /// Returns the next response of a watch, or why it has ended. If there is neither, the reader waits until
-    /// [`Watches::take_ready`] names the watch, or until it has more `room` (in bytes) if it [lacks](Watches::lacks_room) it.
+    /// [`Watches::take_ready`] names the watch, or until it has more `room` if the [next event](Watches::next_bytes) is
+    /// larger than that many bytes.
     pub fn poll_response(
         &mut self,
         now: Time,
@@ -129,7 +130,13 @@ impl Watches {
         until: Timestamp,
     ) -> Option<Result<Response, WatchError>> {
         self.by_id.get_mut(&id)?.waits_since.get_or_insert(now);
-        if !self.advance(now, id) || self.lacks_room(id, room) {
+        let has_response = self.next_bytes(id) <= room && self.advance(now, id);
+        if self.next_bytes(id) > room {
+            // The value is not read for it, and may be dropped. Otherwise each such watch would keep one in memory.
+            self.stop_waiting(id);
+            return None;
+        }
+        if !has_response {
             return None;
         }
         let watch = self.by_id.get_mut(&id)?;
@@ -157,16 +164,18 @@ impl Watches {
         self.stream(id).into_iter().for_each(|stream| stream.owe(checkpoint, now));
     }
 
-    /// Notes that the reader of a watch no longer waits, so that it is not taken for stuck.
-    pub(super) fn stop_waiting(&mut self, id: WatchId) {
+    /// Notes that the reader of a watch no longer waits, so that it is not taken for stuck, and its values can be dropped.
+    pub fn stop_waiting(&mut self, id: WatchId) {
         self.by_id.entry(id).and_modify(|watch| watch.waits_since = None);
     }
 
-    /// Returns whether the next event of a watch is ready, but larger than `room`.
+    /// Returns the size of the next event that a watch has to send, with its value. It is 0 if there is none.
     #[must_use]
-    pub fn lacks_room(&self, id: WatchId, room: usize) -> bool {
-        let stage = self.by_id.get(&id).map(|watch| &watch.stage);
-        matches!(stage, Some(Stage::Streaming(stream)) if stream.next_event().is_some_and(|next| next.size() > room))
+    pub fn next_bytes(&self, id: WatchId) -> usize {
+        match self.by_id.get(&id).map(|watch| &watch.stage) {
+            Some(Stage::Streaming(stream)) => stream.next_event().map_or(0, full_size),
+            _ => 0,
+        }
     }
 
     /// Returns the watches whose waiting readers now get something from [`Watches::poll_response`].

@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
-use raft::RangeId;
+use raft::{Envelope, Header, LogIndex, Peer, RangeId, Target, Time};
 use store::canary::Canary;
+use store::command::control::{AskTimers, ControlMessage, TimersPage};
 use store::command::request::{
     Condition, Consistency, LeaseId, Operation, Reply, Request, RequestError, Test, Write,
 };
-use store::store::AdminRequest;
-use store::types::{ClusterVersion, FIRST_RANGE, Ttl};
+use store::store::{AdminRequest, NodeEnvelope};
+use store::types::{ClusterVersion, FIRST_RANGE, LeaseName, Ttl};
 
-use crate::cluster::node::id;
+use crate::cluster::node::{disk, id};
 use crate::cluster::ranges::{bytes, split};
-use crate::cluster::world::World;
+use crate::cluster::world::{CLUSTER, World};
 use crate::cluster::{catches, delete, get, isolate, put, value, written};
 
 const TTL_MILLIS: u32 = 2_000;
@@ -245,5 +246,144 @@ fn a_lease_outlives_a_transaction_that_has_prepared_a_condition_on_it() {
         assert_eq!(world.leases(), 1);
         world.muted.clear();
         world.until("the expiry", |world| world.leases() == 0);
+    });
+}
+
+impl World {
+    fn restart(&mut self, at: usize) {
+        self.crash(at);
+        self.start(at);
+        self.settle();
+    }
+
+    /// Delivers a page of timers that was made when `applied` was the last entry, and has been delayed since.
+    fn tell_run_out(&mut self, to: usize, applied: LogIndex, lease: &LeaseId) {
+        let (from, range) = ((to + 1) % 3, FIRST_RANGE);
+        let asked = AskTimers { range, applied, after: None };
+        let remaining = vec![(LeaseName::Key(lease.key.clone()), Duration::ZERO)];
+        let header = Header {
+            cluster: CLUSTER,
+            from: Peer { node: id(from), disk: disk(from), ..Peer::default() },
+            to: Target { node: id(to), disk: disk(to) },
+        };
+        let envelope = NodeEnvelope {
+            envelope: Envelope { header, messages: Vec::new() },
+            control_messages: vec![ControlMessage::Timers(Box::new(TimersPage {
+                asked,
+                applied,
+                remaining,
+            }))],
+            clock_millis: self.now(from).wall_millis,
+            spare_bytes: u64::MAX,
+            supported: ClusterVersion::NEWEST,
+        };
+        self.call(to, |store, now| store.receive(now, envelope));
+    }
+
+    fn applied(&self, at: usize) -> LogIndex {
+        self.status(at).unwrap().applied.position.index
+    }
+
+    /// Checks that there are `count` leases until shortly before `end`, and none soon after it.
+    fn assert_leases_end_at(&mut self, count: usize, end: Time) {
+        self.pass_millis(end.since(self.time).as_millis() as usize - 100);
+        assert_eq!(self.leases(), count);
+        self.pass_millis(400);
+        assert_eq!(self.leases(), 0);
+    }
+}
+
+#[test]
+fn a_rolling_restart_keeps_no_dead_lease_alive() {
+    fn roll(mut world: World) {
+        let end = world.time + Duration::from_secs(8);
+        // Their names fill several pages.
+        for number in 0..40 {
+            world.routed(put_with_ttl(&format!("x{number:04000}"), 8_000)).unwrap();
+        }
+        world.pass_millis(1_000);
+        for at in 0..3 {
+            world.restart(at);
+            world.pass_millis(1_000);
+        }
+        world.pass_millis(end.since(world.time).as_millis() as usize - 100);
+        assert_eq!(world.leases(), 40);
+        world.pass_millis(900);
+        assert_eq!(world.leases(), 0);
+    }
+    catches(Canary::RestartRenews, || roll(World::split_at(UNSPLIT)));
+    catches(Canary::RestartRenews, || roll(World::split_at(["m"])));
+}
+
+#[test]
+fn keep_alives_that_a_node_has_missed_do_not_count_from_its_return() {
+    catches(Canary::TimersAskedBeforeCatchUp, || {
+        let mut world = World::split_at(UNSPLIT);
+        let version = written(world.routed(put_with_ttl("k", 5_000)).unwrap());
+        let away = (world.leader().unwrap() + 1) % 3;
+        world.pass_millis(100);
+        world.crash(away);
+        assert!(world.is_alive(&LeaseId { key: bytes("k"), version }));
+        let end = world.time + Duration::from_secs(5);
+        world.pass_millis(2_000);
+        // The timers arrive before the entries.
+        world.muted.insert((FIRST_RANGE, away));
+        world.start(away);
+        world.pass_millis(100);
+        world.muted.clear();
+        world.settle();
+        world.pass_millis(100);
+        world.make_leader(away);
+        world.assert_leases_end_at(1, end);
+    });
+}
+
+#[test]
+fn a_snapshot_keeps_no_dead_lease_alive() {
+    catches(Canary::RestartRenews, || {
+        let mut world = World::split_at(UNSPLIT);
+        world.routed(put_with_ttl("k", 8_000)).unwrap();
+        let (end, lagging) = (world.time + Duration::from_secs(8), (world.leader().unwrap() + 1) % 3);
+        world.pass_millis(1_000);
+        isolate(&mut world, lagging);
+        (0..300).for_each(|_| _ = world.done(put("other", "value")));
+        world.cut.clear();
+        world.until("the snapshot", |world| world.installed == 1);
+        world.settle();
+        world.pass_millis(100);
+        world.make_leader(lagging);
+        world.assert_leases_end_at(1, end);
+    });
+}
+
+#[test]
+fn a_timer_from_before_a_keep_alive_ends_no_lease_early() {
+    catches(Canary::TakesOutdatedTimer, || {
+        let mut world = World::split_at(UNSPLIT);
+        let (lease, follower) = (world.lease("k"), (world.leader().unwrap() + 1) % 3);
+        world.pass_millis(1_000);
+        let before = world.applied(follower);
+        assert!(world.is_alive(&lease));
+        let end = world.time + Duration::from_millis(TTL_MILLIS.into());
+        world.settle();
+        world.tell_run_out(follower, before, &lease);
+        world.make_leader(follower);
+        world.assert_leases_end_at(1, end);
+    });
+}
+
+#[test]
+fn a_timer_of_a_follower_does_not_undo_a_keep_alive_in_flight() {
+    catches(Canary::LeaderTakesTimer, || {
+        let mut world = World::split_at(UNSPLIT);
+        let (lease, leader) = (world.lease("k"), world.leader().unwrap());
+        world.pass_millis(1_900);
+        world.stalled.extend(0..3);
+        let token = world.submit(Request::KeepAlive(lease.clone()));
+        world.tell_run_out(leader, world.applied(leader), &lease);
+        world.pass_millis(50);
+        world.stalled.clear();
+        assert!(matches!(world.wait_for(token), Ok(Reply::KeptAlive(Some(_)))));
+        assert!(world.is_alive(&lease));
     });
 }

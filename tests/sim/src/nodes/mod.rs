@@ -112,6 +112,10 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::AliveAfterExpiry,
     Canary::TimersSurviveSnapshot,
     Canary::ElectionRenews,
+    Canary::RestartRenews,
+    Canary::TimersAskedBeforeCatchUp,
+    Canary::TakesOutdatedTimer,
+    Canary::LeaderTakesTimer,
     Canary::ExpiryIgnoresLocks,
     Canary::BookmarksFillDisks,
     Canary::SpreadIgnoresRule,
@@ -131,6 +135,8 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::WatchWithoutLeader,
     Canary::ExpiryIgnoresRenewal,
     Canary::CancelsFutureWatch,
+    Canary::CatchesUpByLease,
+    Canary::EtcdReplyByLease,
 ];
 
 fn is_of_etcd(canary: Canary) -> bool {

@@ -25,12 +25,15 @@ const ASK_APPLIED: u8 = 12;
 const APPLIED: u8 = 13;
 const RELAYED: u8 = 14;
 
-/// Version 0.1.0 refuses a whole stream for a kind of control message that it does not know, but ignores the bounds of
-/// a range that it does not have. So a [`Hearing`] is written as the start key of this range, which does not exist.
-const NO_RANGE: RangeId = RangeId(0);
 const ASK_INVENTORY: u8 = 15;
 const INVENTORY: u8 = 16;
 const LACKS_HALF: u8 = 17;
+
+// Released versions refuse a whole stream for a kind of control message that they do not know, but ignore the bounds of
+// a range that they do not have. So these kinds are written as the start key of a range that never exists.
+const HEARING: RangeId = RangeId(0);
+const ASK_TIMERS: RangeId = RangeId(u64::MAX);
+const TIMERS: RangeId = RangeId(u64::MAX - 1);
 
 const ADD: u8 = 1;
 const PROMOTE: u8 = 2;
@@ -50,26 +53,17 @@ pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Vec<ControlMessage>, Mal
     }
 }
 
-impl Hearing {
-    fn to_bounds(&self) -> Bounds {
-        let mut start = Vec::new();
-        let mut writer = Writer::new(&mut start);
-        writer.flag(self.hears_receiver);
-        writer.list(&self.unlinked, |writer, node| writer.number(node.0));
-        writer.number(self.next_node.0);
-        Bounds { start: start.into(), end: Bytes::new() }
+/// Decodes a control message that was [written as bounds](Writer::wrap_in_bounds).
+fn from_bounds(
+    Bounds { start, end }: &Bounds,
+    read: impl FnOnce(&mut Reader<'_>) -> Result<ControlMessage, Malformed>,
+) -> Result<ControlMessage, Malformed> {
+    if !end.is_empty() {
+        return Err(Malformed::NotCanonical { what: "bytes after a control message" });
     }
-
-    fn from_bounds(Bounds { start, end }: &Bounds) -> Result<Self, Malformed> {
-        let mut reader = Reader::new(start, start);
-        let (hears_receiver, unlinked) = (reader.flag()?, reader.list(|reader| reader.number().map(NodeId))?);
-        let next_node = NodeId(reader.number()?);
-        reader.end()?;
-        if unlinked.len() > 2 * MAX_MEMBERS || !end.is_empty() {
-            return Err(Malformed::NotCanonical { what: "too many links, or bytes after them" });
-        }
-        Ok(Self { hears_receiver, unlinked, next_node })
-    }
+    let mut reader = Reader::new(start, start);
+    let control = read(&mut reader)?;
+    reader.end().map(|()| control)
 }
 
 impl Writer<'_, Vec<u8>> {
@@ -158,15 +152,31 @@ impl Writer<'_, Vec<u8>> {
                 self.message(message);
             }
             ControlMessage::Hearing(hearing) => {
-                self.byte(BOUNDS);
-                self.range_with(NO_RANGE, &hearing.to_bounds());
+                self.wrap_in_bounds(HEARING, |writer| writer.hearing(hearing))
             }
+            ControlMessage::AskTimers(asked) => {
+                self.wrap_in_bounds(ASK_TIMERS, |writer| writer.ask_timers(asked))
+            }
+            ControlMessage::Timers(page) => self.wrap_in_bounds(TIMERS, |writer| writer.timers_page(page)),
             ControlMessage::Relayed { to, envelope } => {
                 self.byte(RELAYED);
                 self.number(to.0);
                 self.sized(envelope);
             }
         }
+    }
+
+    fn wrap_in_bounds(&mut self, kind: RangeId, write: impl FnOnce(&mut Writer<'_, Vec<u8>>)) {
+        let mut start = Vec::new();
+        write(&mut Writer::new(&mut start));
+        self.byte(BOUNDS);
+        self.range_with(kind, &Bounds { start: start.into(), end: Bytes::new() });
+    }
+
+    fn hearing(&mut self, hearing: &Hearing) {
+        self.flag(hearing.hears_receiver);
+        self.list(&hearing.unlinked, |writer, node| writer.number(node.0));
+        self.number(hearing.next_node.0);
     }
 
     fn range_with(&mut self, range: RangeId, bounds: &Bounds) {
@@ -224,7 +234,13 @@ impl Reader<'_> {
             QUIESCE => ControlMessage::Quiesce { range: self.range()?, last: self.position()? },
             ASK_BOUNDS => ControlMessage::AskBounds { range: self.range()? },
             BOUNDS => match (self.range()?, Bounds { start: self.sized()?, end: self.sized()? }) {
-                (NO_RANGE, bounds) => ControlMessage::Hearing(Hearing::from_bounds(&bounds)?),
+                (HEARING, bounds) => from_bounds(&bounds, |of| of.hearing().map(ControlMessage::Hearing))?,
+                (ASK_TIMERS, bounds) => {
+                    from_bounds(&bounds, |of| of.ask_timers().map(ControlMessage::AskTimers))?
+                }
+                (TIMERS, bounds) => {
+                    from_bounds(&bounds, |of| of.timers_page().map(Box::new).map(ControlMessage::Timers))?
+                }
                 (range, bounds) => ControlMessage::Bounds(range, bounds),
             },
             ASK_APPLIED => {
@@ -244,6 +260,14 @@ impl Reader<'_> {
             RELAYED => ControlMessage::Relayed { to: NodeId(self.number()?), envelope: self.sized()? },
             found => return Err(Malformed::UnknownFlag { found }),
         })
+    }
+
+    fn hearing(&mut self) -> Result<Hearing, Malformed> {
+        let (hears_receiver, unlinked) = (self.flag()?, self.list(|reader| reader.number().map(NodeId))?);
+        if unlinked.len() > 2 * MAX_MEMBERS {
+            return Err(Malformed::NotCanonical { what: "too many links" });
+        }
+        Ok(Hearing { hears_receiver, unlinked, next_node: NodeId(self.number()?) })
     }
 
     fn order(&mut self) -> Result<Order, Malformed> {

@@ -1,11 +1,13 @@
-//! Control messages: what the nodes of a split cluster tell each other outside of Raft. They may be lost, duplicated
+//! Control messages: what the nodes of a cluster tell each other outside of Raft. They may be lost, duplicated
 //! and delayed.
 
 mod codec;
 mod inventory;
+mod timers;
 
 pub(crate) use codec::{decode, encode};
 pub use inventory::{Inventory, InventoryItem};
+pub use timers::{AskTimers, TimersPage};
 
 use bytes::Bytes;
 use placement::MoveStep;
@@ -72,6 +74,10 @@ pub enum ControlMessage {
         /// The entry that commits the merge.
         merge: LogIndex,
     },
+    /// Asks for the timers of a range's leases. It comes from a replica that does not know when they were renewed.
+    AskTimers(AskTimers),
+    /// The answer to that.
+    Timers(Box<TimersPage>),
     /// A message for the leader of a range.
     Transaction(Box<Message>),
     /// Sent to every member at the interval of heartbeats, to find out which links work.
@@ -195,6 +201,8 @@ impl ControlMessage {
                 ControlMessage::Transaction(message) => {
                     size_of::<Message>() + message.from.len() + message.to.len() + message.step.size()
                 }
+                ControlMessage::AskTimers(asked) => asked.size(),
+                ControlMessage::Timers(page) => page.size(),
                 ControlMessage::Hearing(hearing) => size_of_val(&hearing.unlinked[..]),
                 ControlMessage::Relayed { envelope, .. } => envelope.len(),
                 _ => 0,

@@ -84,7 +84,7 @@ pub enum Request {
     },
     /// Change the layout of the cluster.
     ChangeLayout(LayoutChange),
-    /// Wait until this node has applied everything that the first range has committed.
+    /// Wait until this node has applied everything that the first range has committed. This does not depend on clocks.
     CatchUp,
     /// Open a session.
     OpenSession,

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{
-    Change, ChangeError, ChangeResult, CompactError, Configuration, Entry, FollowerStatus, Header, LogIndex,
-    LogPosition, LogRead, Message, NodeId, Outline, Output, ProposeError, Raft, ReadError, ReadPurpose,
-    RoleKind, SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
+    Change, ChangeError, ChangeResult, CompactError, Configuration, Confirmation, Entry, FollowerStatus,
+    Header, LogIndex, LogPosition, LogRead, Message, NodeId, Outline, Output, ProposeError, Raft, ReadError,
+    ReadPurpose, RoleKind, SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
 };
 
 use crate::canary::{Canary, planted};
@@ -268,8 +268,13 @@ impl RaftGroup {
         if is_quiet { self.raft.propose_quietly(now, command) } else { self.raft.propose(now, command) }
     }
 
-    pub(in crate::replica) fn read_index(&mut self, now: Time, id: u64) -> Result<(), ReadError> {
-        self.raft.read_index(now, id)
+    pub(in crate::replica) fn read_index(
+        &mut self,
+        now: Time,
+        id: u64,
+        by: Confirmation,
+    ) -> Result<(), ReadError> {
+        self.raft.read_index_by(now, id, by)
     }
 
     /// Sends the leader a message that has no other effect.

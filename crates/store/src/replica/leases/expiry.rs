@@ -4,10 +4,10 @@ use raft::Time;
 
 use super::fitting;
 use crate::canary::{Canary, planted};
-use crate::range::LeaseName;
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, Settings, StoreFault};
 use crate::storage::engine::Engine;
+use crate::types::LeaseName;
 
 /// How long nothing expires after an election or a stall, in election timeouts. Holders have to find the leader first.
 const GRACE: u32 = 3;

@@ -5,12 +5,12 @@ use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Update};
 use crate::command::request::{Call, LeaseId, Reply, Request, RequestError, Token};
-use crate::range::{LeaseName, Proposal};
+use crate::range::Proposal;
 use crate::replica::oracle::Job;
 use crate::replica::requests::{HeldReply, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
-use crate::types::ClusterVersion;
+use crate::types::{ClusterVersion, LeaseName};
 
 /// The keep-alives that wait for the next entry of a leadership.
 #[derive(Debug, Default)]

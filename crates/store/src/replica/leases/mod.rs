@@ -2,15 +2,18 @@
 //!
 //! ```text
 //!   timers      when each lease runs out, on every replica
+//!   inquiry     a replica that has lost its timers asks the others for theirs
 //!   keep_alive  the leader renews leases through the log, which orders renewal and expiry
 //!   expiry      the leader deletes the keys of those that have run out
 //! ```
 
 mod expiry;
+mod inquiry;
 mod keep_alive;
 mod timers;
 
 pub(super) use expiry::Expiry;
+pub(super) use inquiry::Inquiry;
 pub(super) use keep_alive::KeepAlives;
 pub(crate) use timers::Timers;
 

@@ -2,17 +2,26 @@
 //! renew dead leases.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use bytes::Bytes;
-use raft::Time;
+use raft::{LogIndex, Time};
 
-use crate::range::{LeaseName, RangeState};
+use crate::range::RangeState;
+use crate::types::LeaseName;
 
 /// When each lease of a range runs out.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    by_name: BTreeMap<LeaseName, Time>,
+    by_name: BTreeMap<LeaseName, Timer>,
     by_time: BTreeSet<(Time, LeaseName)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timer {
+    pub(super) due: Time,
+    /// No applied entry after this one has renewed the lease.
+    pub(super) renewed_by: LogIndex,
 }
 
 impl Timers {
@@ -34,13 +43,34 @@ impl Timers {
 
     /// Gives a lease its whole TTL again, or stops its timer if it has ended.
     pub(in crate::replica) fn reset(&mut self, state: &RangeState, name: &LeaseName, now: Time) {
-        if let Some((name, due)) = self.by_name.remove_entry(name) {
+        if let Some((name, Timer { due, .. })) = self.by_name.remove_entry(name) {
             self.by_time.remove(&(due, name));
         }
         if let Some((name, ttl)) = state.ttl_of(name) {
-            self.by_name.insert(name.clone(), now + ttl);
-            self.by_time.insert((now + ttl, name));
+            self.insert(name, Timer { due: now + ttl, renewed_by: state.applied().position.index });
         }
+    }
+
+    fn insert(&mut self, name: LeaseName, timer: Timer) {
+        self.by_name.insert(name.clone(), timer);
+        self.by_time.insert((timer.due, name));
+    }
+
+    /// Lets a lease run out at `due`, unless it does so earlier.
+    pub(super) fn shorten(&mut self, name: &LeaseName, due: Time) {
+        if let Some((name, timer)) = self.by_name.remove_entry(name) {
+            self.by_time.remove(&(timer.due, name.clone()));
+            self.insert(name, Timer { due: due.min(timer.due), ..timer });
+        }
+    }
+
+    pub(super) fn get(&self, name: &LeaseName) -> Option<Timer> {
+        self.by_name.get(name).copied()
+    }
+
+    /// Returns the timers after a name, or all of them, in the order of their names.
+    pub(super) fn after(&self, name: Option<&LeaseName>) -> impl Iterator<Item = (&LeaseName, &Timer)> {
+        self.by_name.range::<LeaseName, _>((name.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
 
     /// [Resets](Timers::reset) the timers of keys that have changed.
@@ -57,7 +87,7 @@ impl Timers {
 
     /// Returns when a lease runs out.
     pub(in crate::replica) fn due(&self, name: &LeaseName) -> Option<Time> {
-        self.by_name.get(name).copied()
+        self.get(name).map(|timer| timer.due)
     }
 
     /// Returns when the next lease runs out.

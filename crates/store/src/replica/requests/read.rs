@@ -112,7 +112,9 @@ impl Replica {
     ) -> Result<(), RequestError> {
         let id = self.pending.reads.admit(&waiting, context.settings)?;
         self.wake(context);
-        self.group.read_index(context.now.time, id).map_err(|error| not_read(error, self.group.leader()))?;
+        self.group
+            .read_index(context.now.time, id, waiting.confirmation())
+            .map_err(|error| not_read(error, self.group.leader()))?;
         self.pending.reads.await_index(id, context.now.time, waiting);
         Ok(())
     }

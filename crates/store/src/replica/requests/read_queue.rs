@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use raft::{LogIndex, NodeId, Target, Time};
+use raft::{Confirmation, LogIndex, NodeId, Target, Time};
 
 use crate::canary::{Canary, planted};
 use crate::command::control::TimestampRequest;
@@ -54,6 +54,19 @@ pub(in crate::replica) enum Waiting {
 }
 
 impl Waiting {
+    /// Returns how the leadership has to be confirmed. etcd's clients expect reads that do not depend on clocks.
+    pub(super) fn confirmation(&self) -> Confirmation {
+        match self {
+            Self::CatchUp(_) if !planted(Canary::CatchesUpByLease) => Confirmation::Round,
+            Self::Reply(HeldReply { reply: Ok(Reply::Etcd(_)), .. })
+                if !planted(Canary::EtcdReplyByLease) =>
+            {
+                Confirmation::Round
+            }
+            _ => Confirmation::Lease,
+        }
+    }
+
     fn size(&self) -> usize {
         if let Self::Reply(reply) = self { reply.size() } else { 0 }
     }

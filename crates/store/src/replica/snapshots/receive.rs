@@ -5,7 +5,7 @@ use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 use crate::canary::{Canary, planted};
 use crate::range::{Gaps, RangeState, RecentChanges};
 use crate::replica::group::LogSize;
-use crate::replica::leases::Timers;
+use crate::replica::leases::{Inquiry, Timers};
 use crate::replica::reshape::Size;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 use crate::storage::engine::Engine;
@@ -95,6 +95,7 @@ impl Replica {
             self.timers = Timers::default();
         }
         self.timers.start_missing(&self.state, context.now.time);
+        self.inquiry = Inquiry::default();
         if planted(Canary::RecordsLostInSnapshot) {
             self.state.forget_records();
         }

@@ -122,10 +122,11 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::command::control::{
-        Alive, Fence, Hearing, Inventory, InventoryItem, Order, RequestId, TimestampBlock, TimestampRequest,
+        Alive, AskTimers, Fence, Hearing, Inventory, InventoryItem, Order, RequestId, TimersPage,
+        TimestampBlock, TimestampRequest,
     };
     use crate::command::effects::SessionUse;
-    use crate::types::{Bounds, Timestamp};
+    use crate::types::{Bounds, LeaseName, Timestamp};
     use placement::MoveStep;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 
@@ -163,6 +164,7 @@ mod tests {
             last: LogPosition::new(LogIndex(5), Term(6)),
             voters: vec![(NodeId(7), ReplicaId(8))],
         };
+        let asked = AskTimers { range, applied: LogIndex(7), after: Some(LeaseName::Etcd(-3)) };
         let control_messages = [
             ControlMessage::Alive(Alive {
                 leads: 1,
@@ -195,6 +197,12 @@ mod tests {
             ControlMessage::Inventory(id, None),
             ControlMessage::Inventory(id, Some(Inventory { has_all_ranges: true, replicas: vec![item] })),
             ControlMessage::LacksHalf { left: range, merge: LogIndex(6) },
+            ControlMessage::AskTimers(asked.clone()),
+            ControlMessage::Timers(Box::new(TimersPage {
+                asked,
+                applied: LogIndex(8),
+                remaining: vec![(LeaseName::Key("k".into()), std::time::Duration::from_millis(1_500))],
+            })),
             ControlMessage::Hearing(Hearing {
                 hears_receiver: true,
                 unlinked: vec![NodeId(2), NodeId(300)],

@@ -92,6 +92,15 @@ pub enum News {
     Compacted(Revision),
 }
 
+/// The memory that a stream needs for its next response, in bytes. The buffers of the watches do not count it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Demand {
+    /// The events that it holds already, until their revision is complete.
+    pub held: usize,
+    /// Those events, and the next one if it is known.
+    pub needed: usize,
+}
+
 /// The limits and intervals of streams.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {

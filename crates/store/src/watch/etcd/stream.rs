@@ -10,7 +10,7 @@ use bytes::Bytes;
 use raft::Time;
 
 use super::watcher::Watcher;
-use super::{Create, NO_WATCH, News, Request, Response, Settings, StreamId};
+use super::{Create, Demand, NO_WATCH, News, Request, Response, Settings, StreamId};
 use crate::canary::{Canary, planted};
 use crate::command::etcd::{Error, EventId, KeyRange, Revision, Revisions};
 use crate::command::request::RequestError;
@@ -59,6 +59,8 @@ pub(super) struct Stream {
     progress: Option<Progress>,
     /// Whether progress was asked for again meanwhile.
     is_asked_again: bool,
+    /// The memory for the next response, in bytes, as far as the last poll has found its events.
+    needed: usize,
     pub(super) failure: Option<WatchError>,
 }
 
@@ -76,6 +78,7 @@ impl Stream {
             reported: 0,
             progress: None,
             is_asked_again: false,
+            needed: 0,
             failure: None,
         }
     }
@@ -225,13 +228,24 @@ impl Stream {
         Some(Response { id: NO_WATCH, revision, news: News::Progress })
     }
 
-    pub(super) fn poll(&mut self, now: Time, shared: &mut Shared) -> Option<Result<Response, WatchError>> {
-        loop {
+    pub(super) fn demand(&self) -> Demand {
+        let held = self.holder.and_then(|id| self.watchers.get(&id)).map_or(0, Watcher::held_bytes);
+        Demand { held, needed: self.needed.max(held) }
+    }
+
+    pub(super) fn poll(
+        &mut self,
+        now: Time,
+        room: usize,
+        shared: &mut Shared,
+    ) -> Option<Result<Response, WatchError>> {
+        self.needed = 0;
+        while self.needed <= room {
             if let Some(failure) = &self.failure {
                 return Some(Err(failure.clone()));
             }
             let response = if let Some(holder) = self.holder {
-                self.due.take(&holder).map(|id| self.take_turn(now, id, shared))?
+                self.due.take(&holder).map(|id| self.take_turn(now, id, room, shared))?
             } else if let Some(answer) = self.answers.pop_front() {
                 Some(answer)
             } else if let Some(progress) = self.progress.take_if(|progress| progress.behind.is_empty()) {
@@ -240,16 +254,17 @@ impl Stream {
                 let after = (std::ops::Bound::Excluded(self.turn), std::ops::Bound::Unbounded);
                 self.turn = *self.due.range(after).next().or(self.due.first())?;
                 self.due.remove(&self.turn);
-                self.take_turn(now, self.turn, shared)
+                self.take_turn(now, self.turn, room, shared)
             };
             if let Some(response) = response {
                 return Some(Ok(response));
             }
         }
+        None
     }
 
     /// Lets a watch take one step. It is due again unless it has to wait.
-    fn take_turn(&mut self, now: Time, id: i64, shared: &mut Shared) -> Option<Response> {
+    fn take_turn(&mut self, now: Time, id: i64, room: usize, shared: &mut Shared) -> Option<Response> {
         let watcher = self.watchers.get_mut(&id)?;
         let limit =
             self.progress.as_ref().filter(|progress| progress.is_limit).map(|progress| progress.revision);
@@ -271,7 +286,7 @@ impl Stream {
         if limit.is_some_and(|limit| limit <= watcher.covered) {
             return None;
         }
-        self.read(now, id, limit, shared).err().and_then(|error| self.end(id, error, shared))
+        self.read(now, id, limit, room, shared).err().and_then(|error| self.end(id, error, shared))
     }
 
     /// Passes the next response of the native watch to a watch, if there is one.
@@ -280,6 +295,7 @@ impl Stream {
         now: Time,
         id: i64,
         limit: Option<Revision>,
+        room: usize,
         shared: &mut Shared,
     ) -> Result<(), WatchError> {
         let Some(watcher) = self.watchers.get_mut(&id) else { return Ok(()) };
@@ -295,7 +311,17 @@ impl Stream {
         }
         // A holder only completes its revision, so that the others get their turn.
         let until = watcher.holds().or(limit).map_or(Timestamp::MAX, |until| EventId::end_of(until).packed());
-        let Some(response) = shared.watches.poll_until(now, watcher.inner, usize::MAX, until) else {
+        let left = room.saturating_sub(size);
+        let Some(response) = shared.watches.poll_until(now, watcher.inner, left, until) else {
+            let next = shared.watches.next_bytes(watcher.inner);
+            if next > 0 {
+                self.needed = self.needed.max(size + next);
+            }
+            if next > left {
+                // It keeps its turn, or watches with smaller events would use up each room that is found for it.
+                self.turn = id.wrapping_sub(1);
+                self.due.insert(id);
+            }
             return Ok(());
         };
         watcher.take(&response?).ok_or(WatchError::Unavailable)?;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use raft::Time;
 
 use super::stream::{Shared, Stream};
-use super::{Request, Response, Settings, StreamId};
+use super::{Demand, Request, Response, Settings, StreamId};
 use crate::canary::{Canary, planted};
 use crate::command::etcd::{EventId, KeyRange, Revisions};
 use crate::command::request::{
@@ -133,7 +133,24 @@ impl Streams {
     /// Returns the next response of a stream, or why it has ended; its client can then resume on any node. If there is
     /// neither, the reader waits until [`Streams::take_ready`] names the stream.
     pub fn poll_response(&mut self, now: Time, id: StreamId) -> Option<Result<Response, WatchError>> {
-        self.by_id.get_mut(&id)?.poll(now, &mut self.shared)
+        self.poll_within(now, id, usize::MAX)
+    }
+
+    /// Like [`Streams::poll_response`], for a response of about `room` bytes at most. If the stream
+    /// [needs](Streams::demand) more, the reader polls again once it has that much.
+    pub fn poll_within(
+        &mut self,
+        now: Time,
+        id: StreamId,
+        room: usize,
+    ) -> Option<Result<Response, WatchError>> {
+        self.by_id.get_mut(&id)?.poll(now, room, &mut self.shared)
+    }
+
+    /// Returns the memory that a stream needs after its last poll.
+    #[must_use]
+    pub fn demand(&self, id: StreamId) -> Demand {
+        self.by_id.get(&id).map(Stream::demand).unwrap_or_default()
     }
 
     /// Returns the streams that may have a response.

@@ -1,12 +1,14 @@
-//! Reads in pages and chunks, their limits, and reads during a snapshot install.
+//! Reads in pages and chunks, their limits, and reads during a snapshot install or a partition.
 
 use store::canary::Canary;
 use store::command::etcd::{Command, Error, KeyRange, Operation, Range, Txn};
+use store::command::request::{Consistency, Request};
 use store::range::etcd::Counts;
+use store::types::ClusterVersion;
 
-use super::{all_at, cluster, cluster_with, delete, only, put};
+use super::{all_at, cluster, cluster_with, delete, only, put, request};
 use crate::cluster::world::World;
-use crate::cluster::{catches, isolate};
+use crate::cluster::{catches, get, isolate};
 
 /// Adds the keys "0" to "6", each at a revision of its own.
 fn filled(mut world: World) -> World {
@@ -101,4 +103,36 @@ fn no_reader_shows_a_part_of_a_snapshot() {
             world.installed > 0
         });
     });
+}
+
+/// Cuts off a leader whose lease holds, together with one of its four followers. Checks that neither answers.
+fn assert_no_answer_from_a_minority(asked: Request, is_follower: bool) {
+    let mut world = World::of(3, 5, ClusterVersion::NEWEST);
+    world.bootstrap(5);
+    world.done(request(put("k", "v")));
+    world.settle();
+    let leader = world.leader().unwrap();
+    let follower = (leader + 1) % 5;
+    let at = if is_follower { follower } else { leader };
+    world.answer(at, asked.clone()).unwrap();
+    world.until("the lease", |world| world.status(leader).unwrap().raft.lease);
+    isolate(&mut world, leader);
+    world.cut.retain(|link| ![(leader, follower), (follower, leader)].contains(link));
+    // A native read still relies on the lease.
+    world.answer(at, get("native", Consistency::Linearizable)).unwrap();
+    assert!(world.answer(at, asked).is_err());
+}
+
+#[test]
+fn reads_do_not_rely_on_the_lease_of_the_leader() {
+    catches(Canary::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, false));
+    catches(Canary::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, true));
+}
+
+#[test]
+fn commands_that_change_nothing_do_not_rely_on_the_lease_of_the_leader() {
+    catches(Canary::EtcdReplyByLease, || {
+        assert_no_answer_from_a_minority(request(delete(only("none"))), false)
+    });
+    catches(Canary::EtcdReplyByLease, || assert_no_answer_from_a_minority(request(Command::Leases), false));
 }
