@@ -107,9 +107,11 @@ pub(super) fn txn(asked: &pb::TxnRequest) -> Result<Txn, Status> {
     })
 }
 
-/// Returns whether a transaction has nothing but serializable reads.
+/// Returns whether a transaction has serializable reads, and no other operations. One that only compares has no way to
+/// allow stale data.
 pub(super) fn is_serializable(asked: &pb::TxnRequest) -> bool {
-    asked.success.iter().chain(&asked.failure).all(
+    let mut operations = asked.success.iter().chain(&asked.failure).peekable();
+    operations.peek().is_some() && operations.all(
         |operation| matches!(&operation.request, Some(request_op::Request::RequestRange(range)) if range.serializable),
     )
 }
