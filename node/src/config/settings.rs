@@ -108,6 +108,9 @@ settings! {
     etcd_retention: Duration = Duration::from_secs(24 * 3_600);
     /// Interval between the progress notifications that etcd's watches can ask for. At least 100ms.
     etcd_progress_interval: Duration = Duration::from_secs(600);
+    /// How long a stopping node with `etcd_listen` goes on serving after it has reported that it is not ready, so that
+    /// load balancers can take it out. Default: 5s, or 0s if `etcd_listen` is a loopback address.
+    etcd_shutdown_delay: Option<Duration> = None;
 
     /// Folder with the certificate of this member, its key and the cluster's authority, from `kvctl certs --member`.
     /// Default: /etc/kvcluster/tls, if it exists.

@@ -33,6 +33,7 @@ pub(crate) mod wire;
 pub(crate) use gateway::is_for_gateway;
 pub use watch::WatchStream;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -89,6 +90,8 @@ pub struct Shared {
     largest_response: usize,
     /// For the requests in progress.
     requests: Room,
+    /// Whether the node is about to close its port.
+    is_leaving: AtomicBool,
 }
 
 impl Shared {
@@ -111,6 +114,7 @@ impl Shared {
             large: Room::new(largest_response + largest_response / 2),
             largest_response,
             requests: Room::new(largest_response),
+            is_leaving: AtomicBool::new(false),
         }
     }
 
@@ -118,6 +122,11 @@ impl Shared {
     #[must_use]
     pub fn watches(&self) -> (usize, Status) {
         self.streams.with(|state| state.machine.status(now().time))
+    }
+
+    /// Asks the clients of HTTP/1.1 to use a new connection for each further request, because the node is about to stop.
+    pub fn leave(&self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
     }
 
     /// Waits for the reads on other threads, which keep the data open.

@@ -1,5 +1,5 @@
-//! Graceful shutdown: first the node stops being ready, then it hands over leadership, finishes requests in progress,
-//! and stops its threads.
+//! Graceful shutdown: first the node stops being ready, and lets load balancers notice that. Then it hands over
+//! leadership, finishes requests in progress, and stops its threads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +27,21 @@ const FORWARDING_ENDS: Duration = Duration::from_millis(200);
 /// How long a node that starts again waits for the calls of clients. It must not go on serving for long.
 const LAST_ANSWERS: Duration = Duration::from_millis(100);
 
+/// The default of `etcd_shutdown_delay`. Kubernetes stops a pod at the same time as it begins to take it out of its
+/// Services, which usually takes a second or two.
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(5);
+
+/// Returns how long a stopping node goes on serving. Native clients repeat a call that meets a closed port, so they need
+/// no delay. etcd's clients do not repeat writes, and those of its JSON repeat nothing.
+fn shutdown_delay(config: &Config) -> Duration {
+    let Some(address) = config.etcd_listen else { return Duration::ZERO };
+    config.etcd_shutdown_delay.unwrap_or(if address.ip().is_loopback() {
+        Duration::ZERO
+    } else {
+        SHUTDOWN_DELAY
+    })
+}
+
 impl Node {
     /// Stops the node in order and closes its data. Call this on a runtime that does not belong to the node.
     ///
@@ -35,6 +50,10 @@ impl Node {
     pub async fn stop(self) -> Result<(), Termination> {
         tracing::info!(node = self.id().map(|id| id.0), "kv-node is stopping");
         self.readiness.send_replace(Readiness::stopping());
+        if let State::Running { serving, .. } = &self.state {
+            serving.etcd.leave();
+            tokio::time::sleep(shutdown_delay(&self.config)).await;
+        }
         if let State::Running { handle, .. } = &self.state
             && timeout(self.config.transfer_timeout, join(hand_over(handle), resign(handle))).await.is_err()
         {
@@ -144,5 +163,22 @@ async fn hand_over(handle: &Handle) {
         }
         // Something has changed, or it is time to look again.
         let _ = timeout(AGAIN, summary.changed()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_delays_its_stop_by_default_if_other_machines_can_reach_its_port_for_etcd() {
+        let delay = |address: Option<&str>| {
+            shutdown_delay(&Config {
+                etcd_listen: address.map(|of| of.parse().unwrap()),
+                ..Config::default()
+            })
+        };
+        assert_eq!([None, Some("127.0.0.1:2379")].map(delay), [Duration::ZERO; 2]);
+        assert_eq!([Some("0.0.0.0:2379"), Some("[::]:2379")].map(delay), [SHUTDOWN_DELAY; 2]);
     }
 }

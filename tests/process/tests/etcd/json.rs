@@ -31,7 +31,7 @@ pub async fn send(request: RequestBuilder) -> (u16, Value) {
 }
 
 impl Gateway {
-    fn of(node: &NodeProcess) -> Self {
+    pub fn of(node: &NodeProcess) -> Self {
         Self { client: http_client().build().unwrap(), url: format!("http://{}", node.etcd_address()) }
     }
 

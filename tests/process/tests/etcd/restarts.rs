@@ -1,7 +1,7 @@
 //! The keyspace, watches and leases while nodes come and go.
 
 use std::cell::{Cell, RefCell};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use etcd_api::etcdserverpb::*;
 use testing::{Cluster, Etcd, wait_until};
@@ -10,7 +10,7 @@ use tonic::Code;
 
 use super::calls::*;
 
-async fn ready(cluster: &Cluster, node: u64) {
+pub async fn ready(cluster: &Cluster, node: u64) {
     wait_until("the node is ready", async || cluster.node(node).status().await.filter(|status| status.ready))
         .await;
 }
@@ -49,6 +49,25 @@ async fn keys_history_and_leases_survive_a_crash_and_reach_a_new_member_by_snaps
         Watches::open(&etcd, WatchCreateRequest { start_revision: 3, ..watch(list("k")) }).await;
     revoke(&etcd, lease).await.unwrap();
     watches.expect(&["k/1=new@3", "k/2=@4", "-k/2@17"]).await;
+}
+
+#[tokio::test]
+async fn a_rolling_restart_does_not_renew_a_lease() {
+    let mut cluster = start(3, &[]).await;
+    let asked = Instant::now();
+    let lease = cluster.node(1).etcd().grant(600).await;
+    let aged = async || (time_to_live(&cluster.node(1).etcd(), lease).await.ttl <= 596).then_some(());
+    wait_until("the lease has aged", aged).await;
+    let aged = Instant::now();
+    for node in 1..=3 {
+        cluster.node_mut(node).stop().await;
+        cluster.node_mut(node).start();
+        ready(&cluster, node).await;
+    }
+    let most = 598 - aged.elapsed().as_secs().cast_signed();
+    let left = time_to_live(&cluster.node(1).etcd(), lease).await.ttl;
+    let least = 599 - asked.elapsed().as_secs().cast_signed();
+    assert!((least..=most).contains(&left), "{left} s are left, and not {least} s to {most} s");
 }
 
 /// The writers leave a node before it stops, as a Service does. The watch and the keep-alives stay until they are ended.
