@@ -21,7 +21,7 @@ use super::executor::{Executor, refusal};
 use super::method::Method;
 use super::outgoing::Outgoing;
 use crate::guard::Call;
-use crate::net::stop_begins;
+use crate::net::{Streamed, stop_begins};
 use crate::{errors, hex};
 
 /// The maximum number of requests in progress on a stream. Beyond it, the stream is not read.
@@ -99,7 +99,7 @@ impl Batches {
         executor: &Executor,
         mut request: Request<Streaming<M>>,
         unpack: fn(M) -> ForwardRequest,
-    ) -> Result<Response<Self>, Status> {
+    ) -> Result<Response<Streamed<BatchResponse>>, Status> {
         let (answers, call) = (executor.answers(request.extensions()), Call::of(request.extensions_mut())?);
         let stop = stop_begins(call.closing()).boxed().fuse();
         let mut look = interval(LOOK);
@@ -107,7 +107,7 @@ impl Batches {
         let state = State { outgoing: Outgoing::new(answers.clone()), under_way: HashMap::new(), last: 0 };
         let shared = Arc::new(Shared { state: Mutex::new(state), waker: AtomicWaker::new() });
         let requests = Some(request.into_inner().map_ok(unpack).boxed());
-        Ok(answers.count(Self { executor: executor.clone(), call, requests, shared, look, stop }))
+        Ok(answers.stream(Self { executor: executor.clone(), call, requests, shared, look, stop }))
     }
 
     /// Executes the whole batch, because requests that wait here would not count towards any limit.

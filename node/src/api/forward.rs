@@ -2,10 +2,12 @@
 
 use proto::peer::v1::ForwardRequest;
 use proto::peer::v1::forward_server::Forward;
+use proto::v1::BatchResponse;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::batch::Batches;
 use super::executor::Executor;
+use crate::net::Streamed;
 use crate::transport::{DETOUR, RECEIVER, receiver};
 
 /// Implements `kvcluster.peer.v1.Forward`.
@@ -25,9 +27,12 @@ impl ForwardService {
 
 #[tonic::async_trait]
 impl Forward for ForwardService {
-    type BatchStream = Batches;
+    type BatchStream = Streamed<BatchResponse>;
 
-    async fn batch(&self, request: Request<Streaming<ForwardRequest>>) -> Result<Response<Batches>, Status> {
+    async fn batch(
+        &self,
+        request: Request<Streaming<ForwardRequest>>,
+    ) -> Result<Response<Self::BatchStream>, Status> {
         let meant = request.metadata().get(RECEIVER).and_then(|receiver| receiver.to_str().ok());
         let me = self.executor.member().map(|(cluster, node)| receiver(cluster, node));
         if meant.is_none() || meant != me.as_deref() {

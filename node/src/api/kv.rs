@@ -135,9 +135,7 @@ impl KvService {
         Out: Message + 'static,
         In: Message + Default + 'static,
     {
-        Grpc::new(ProstCodec::default())
-            .max_decoding_message_size(self.message_bytes)
-            .max_encoding_message_size(self.message_bytes)
+        Grpc::new(ProstCodec::default()).max_decoding_message_size(self.message_bytes)
     }
 
     /// Executes one request, even if the client goes away.

@@ -1,6 +1,7 @@
 //! Answers that wait until the client reads them, combined into as few messages as possible.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use prost::Message;
 use proto::v1::batch_result::Result as ProtoResult;
@@ -8,7 +9,7 @@ use proto::v1::{BatchResponse, BatchResult};
 
 use super::executor::refusal;
 use crate::errors;
-use crate::net::{Answers, SHARE_BYTES};
+use crate::net::{Answers, SHARE_BYTES, Unread};
 
 /// A message of this size gets no more answers. Even with a large last answer, such as a page of a scan, it stays
 /// below the 4 MiB that gRPC clients accept by default.
@@ -23,27 +24,27 @@ const AROUND: usize = 6;
 pub(super) struct Outgoing {
     /// The messages, with their sizes in bytes.
     messages: VecDeque<(usize, BatchResponse)>,
-    /// The total size of the messages.
-    bytes: usize,
+    /// Counts the total size of the messages.
+    unread: Arc<Unread>,
     /// The unread answers of the connection.
     answers: Answers,
 }
 
 impl Outgoing {
     pub(super) fn new(answers: Answers) -> Self {
-        Self { messages: VecDeque::new(), bytes: 0, answers }
+        Self { messages: VecDeque::new(), unread: answers.unread(0), answers }
     }
 
     pub(super) fn push(&mut self, mut result: BatchResult) {
         let mut size = result.encoded_len() + AROUND;
-        let is_too_much = self.bytes + size > MAX_BYTES
-            || self.bytes + size > SHARE_BYTES && !self.answers.has_room(size, true);
-        if is_too_much && changes_nothing(&result) {
+        let before = self.unread.bytes();
+        let is_too_much =
+            || before + size > MAX_BYTES || before + size > SHARE_BYTES && !self.answers.has_room(size, true);
+        if changes_nothing(&result) && is_too_much() {
             result = refusal(result.id, errors::unread_answers());
             size = result.encoded_len() + AROUND;
         }
-        self.bytes += size;
-        self.answers.add(size);
+        self.unread.set(before + size);
         match self.messages.back_mut() {
             Some((bytes, message)) if *bytes + size <= MESSAGE_BYTES => {
                 *bytes += size;
@@ -55,8 +56,8 @@ impl Outgoing {
 
     pub(super) fn pop(&mut self) -> Option<BatchResponse> {
         let (bytes, message) = self.messages.pop_front()?;
-        self.bytes -= bytes;
-        self.answers.remove(bytes);
+        self.unread.set(self.unread.bytes() - bytes);
+        self.unread.moved();
         Some(message)
     }
 
@@ -67,13 +68,8 @@ impl Outgoing {
 
     /// Returns whether so much is unread that no more requests should be read.
     pub(super) fn is_full(&self) -> bool {
-        self.bytes >= FULL_BYTES || self.bytes > SHARE_BYTES && self.answers.is_half_full()
-    }
-}
-
-impl Drop for Outgoing {
-    fn drop(&mut self) {
-        self.clear();
+        let bytes = self.unread.bytes();
+        bytes >= FULL_BYTES || bytes > SHARE_BYTES && self.answers.is_half_full()
     }
 }
 
@@ -92,8 +88,6 @@ fn changes_nothing(result: &BatchResult) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use bytes::Bytes;
     use proto::v1::error_detail::Kind;
     use proto::v1::{ConditionFailure, ConditionalPutResponse, GetResponse, PutResponse, VersionedValue};
@@ -120,7 +114,7 @@ mod tests {
         (0..10_000).for_each(|id| outgoing.push(written(id)));
         let message = outgoing.pop().unwrap();
         assert!(message.results.iter().map(|result| result.id).eq(0..10_000));
-        assert_eq!((outgoing.pop(), outgoing.bytes), (None, 0));
+        assert_eq!((outgoing.pop(), outgoing.unread.bytes()), (None, 0));
     }
 
     /// Creates the answer to a condition that failed because of a value of `bytes` bytes.

@@ -3,7 +3,7 @@
 
 use std::convert::Infallible;
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
 use futures_util::stream;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
@@ -14,10 +14,8 @@ use tonic::codegen::http::{self, HeaderMap, HeaderName, HeaderValue};
 use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
-use crate::net::Bounded;
+use crate::net::{Bounded, PREFIX, put_message};
 
-/// The length of the prefix of a message: a compression flag, and the length of the message.
-const PREFIX: usize = 5;
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
@@ -61,10 +59,8 @@ pub(super) fn respond(answer: Response<impl Message>, most: usize) -> Result<htt
             "the answer has {length} bytes, but message_bytes is {most}: request less at a time"
         )));
     };
-    let mut encoded = Vec::with_capacity(PREFIX + length);
-    encoded.put_u8(0);
-    encoded.put_u32(declared);
-    message.encode_raw(&mut encoded);
+    let mut encoded = Vec::new();
+    put_message(&mut encoded, &message, declared);
 
     let mut trailers = HeaderMap::new();
     trailers.insert(STATUS, HeaderValue::from_static("0"));

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use access::{Check, Missing};
 use etcd_api::etcdserverpb as pb;
+use futures_util::Stream;
 use prost::Message;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{ErrorDetail, EtcdCommand};
-use store::command::etcd::{Command, Revision};
+use store::command::etcd::{Command, Operation, Revision, Txn};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Request, Response, Status};
@@ -17,7 +18,7 @@ use tonic::{Request, Response, Status};
 use super::wire::{Asked, Outcome};
 use super::{Etcd, RETRY, errors, rights};
 use crate::guard::Call;
-use crate::net::{Answers, stop_begins};
+use crate::net::{Answers, Streamed, Unread, stop_begins};
 use crate::store_loop::EtcdApplied;
 
 /// Requests up to this size are not counted. The limits on calls and connections bound them.
@@ -34,7 +35,17 @@ pub(super) struct Client {
     /// Whether it only removes a key that its call has written. That must work even if its token has expired.
     pub(super) is_cleaning_up: bool,
     /// The memory for its response, if that is unusually large.
-    pub(super) large: Option<Arc<OwnedSemaphorePermit>>,
+    pub(super) large: Option<Arc<Unread>>,
+}
+
+/// Returns whether the response to a transaction can have keys and values.
+fn returns_values(txn: &Txn) -> bool {
+    txn.operations().any(|operation| match operation {
+        Operation::Range(_) => true,
+        Operation::Put(put) => put.with_previous,
+        Operation::Delete(delete) => delete.with_previous,
+        Operation::Txn(nested) => returns_values(nested),
+    })
 }
 
 impl Etcd {
@@ -77,23 +88,30 @@ impl Client {
         self.etcd.header(revision)
     }
 
-    /// Returns a message or a stream whose large pieces count as unread until they are sent.
-    pub(super) fn respond<T>(&self, answer: T) -> Response<T> {
-        self.answers.count(answer)
-    }
-
-    /// Like [`Client::respond`], for a message that may be large. It counts even before it is encoded.
-    pub(super) fn respond_with<T: Message>(&self, answer: T) -> Response<T> {
+    /// Returns a message that may be large. It counts as unread until it is sent.
+    pub(super) fn respond<T: Message>(&self, answer: T) -> Response<T> {
         match &self.large {
-            Some(room) => self.answers.hold_apart(answer, Arc::clone(room)),
+            Some(large) => self.answers.count_as(Response::new(answer), Arc::clone(large)),
             None => self.answers.hold(answer),
         }
     }
 
-    /// Like [`Client::respond_with`], for an answer of the leader that can be asked for again.
+    /// Returns a stream of such messages. Only the first can be unusually large.
+    pub(super) fn stream<T: Message>(
+        &self,
+        messages: impl Stream<Item = Result<T, Status>> + Send + 'static,
+    ) -> Response<Streamed<T>> {
+        let response = self.answers.stream(messages);
+        match &self.large {
+            Some(large) => self.answers.count_as(response, Arc::clone(large)),
+            None => response,
+        }
+    }
+
+    /// Like [`Client::respond`], for an answer of the leader that can be asked for again.
     pub(super) fn respond_if_room<T: Message>(&self, answer: T) -> Result<Response<T>, Status> {
         let has_room = self.answers.admits(answer.encoded_len());
-        has_room.then(|| self.respond_with(answer)).ok_or_else(errors::too_many_requests)
+        has_room.then(|| self.respond(answer)).ok_or_else(errors::too_many_requests)
     }
 
     /// Counts a request for as long as it may have to wait. It is kept in two forms meanwhile.
@@ -117,9 +135,10 @@ impl Client {
         let deadline = Instant::now() + self.etcd.0.node.patience;
         // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
         let outcome = loop {
-            // The outcome of a write cannot be refused, however large it is.
-            if matches!(command, Command::Txn(_)) && !self.answers.may_stream() {
-                self.await_memory(|| self.answers.may_stream()).await?;
+            // The size of the outcome is only known once the write is done.
+            if matches!(command, Command::Txn(txn) if returns_values(txn)) && !self.answers.admits_any_size()
+            {
+                self.await_memory(|| self.answers.admits_any_size()).await?;
             }
             let error = match self.attempt(packed.clone(), deadline).await? {
                 Ok(outcome) => break outcome,

@@ -8,11 +8,12 @@ use etcd_api::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
     ProclaimResponse, ResignRequest, ResignResponse,
 };
-use futures_util::stream::{self, BoxStream, StreamExt};
+use futures_util::stream;
 use tonic::{Request, Response, Status};
 
 use super::lock_queue::{Changes, Place, Queue, lease_or_new, revision};
 use super::{Client, Etcd};
+use crate::net::Streamed;
 
 // Clients compare these texts.
 const NOT_LEADER: &str = "election: not leader";
@@ -21,7 +22,7 @@ const NO_KEY: &str = "\"leader\" field must be provided";
 
 #[tonic::async_trait]
 impl Election for Etcd {
-    type ObserveStream = BoxStream<'static, Result<LeaderResponse, Status>>;
+    type ObserveStream = Streamed<LeaderResponse>;
 
     async fn campaign(
         &self,
@@ -63,7 +64,7 @@ impl Election for Etcd {
         let leaders = stream::try_unfold(observer, |mut observer| async {
             observer.next().await.map(|leader| Some((leader, observer)))
         });
-        Ok(client.respond(leaders.boxed()))
+        Ok(client.stream(leaders))
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {

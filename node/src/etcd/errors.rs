@@ -74,6 +74,14 @@ pub(super) fn too_many_requests() -> Status {
     Status::resource_exhausted("etcdserver: too many requests")
 }
 
+/// It has the code of a timeout, after which clients do not take a write for failed.
+pub(super) fn response_dropped() -> Status {
+    Status::unavailable(
+        "the request was carried out, but this node has no memory for its response, because clients have not read \
+         theirs: read the keys to see the result",
+    )
+}
+
 pub(super) fn request_too_large() -> Status {
     Status::invalid_argument("etcdserver: request is too large")
 }

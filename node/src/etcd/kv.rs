@@ -2,14 +2,14 @@
 
 use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::etcdserverpb::{self as pb, request_op, response_op};
-use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::TryStreamExt;
 use prost::Message;
 use store::command::etcd::Command;
 use tonic::{Request, Response, Status};
 
 use super::wire::Asked;
 use super::{Client, Etcd, convert, errors};
+use crate::net::Streamed;
 
 impl Client {
     pub(super) async fn txn(&mut self, asked: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
@@ -21,10 +21,11 @@ impl Client {
             }
             command => self.run_as(Asked::Txn(asked), &command).await?,
         };
-        Ok(pb::TxnResponse {
-            header: self.header(outcome.revision),
-            ..outcome.txn.ok_or_else(errors::mismatch)?
-        })
+        let response = outcome.txn.ok_or_else(errors::mismatch)?;
+        if self.answers.must_drop(response.encoded_len()) {
+            return Err(errors::response_dropped());
+        }
+        Ok(pb::TxnResponse { header: self.header(outcome.revision), ..response })
     }
 
     /// Runs one operation as a transaction.
@@ -61,28 +62,27 @@ impl Client {
 
 #[tonic::async_trait]
 impl Kv for Etcd {
-    type RangeStreamStream = BoxStream<'static, Result<pb::RangeStreamResponse, Status>>;
+    type RangeStreamStream = Streamed<pb::RangeStreamResponse>;
 
     async fn range(&self, request: Request<pb::RangeRequest>) -> Result<Response<pb::RangeResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
         let response = client.range(asked).await?;
-        Ok(client.respond_with(response))
+        Ok(client.respond(response))
     }
 
     async fn range_stream(
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        let (client, asked) = self.client(request)?;
-        let chunks = client.clone().range_stream(asked).await?;
-        Ok(client
-            .respond(chunks.map_ok(|chunk| pb::RangeStreamResponse { range_response: Some(chunk) }).boxed()))
+        let (mut client, asked) = self.client(request)?;
+        let chunks = client.range_stream(asked).await?;
+        Ok(client.stream(chunks.map_ok(|chunk| pb::RangeStreamResponse { range_response: Some(chunk) })))
     }
 
     async fn put(&self, request: Request<pb::PutRequest>) -> Result<Response<pb::PutResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
         let response = client.put(asked).await?;
-        Ok(client.respond_with(response))
+        Ok(client.respond(response))
     }
 
     async fn delete_range(
@@ -91,13 +91,13 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
         let response = client.delete_range(asked).await?;
-        Ok(client.respond_with(response))
+        Ok(client.respond(response))
     }
 
     async fn txn(&self, request: Request<pb::TxnRequest>) -> Result<Response<pb::TxnResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
         let response = client.txn(asked).await?;
-        Ok(client.respond_with(response))
+        Ok(client.respond(response))
     }
 
     async fn compact(

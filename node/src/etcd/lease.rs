@@ -6,13 +6,13 @@ use access::Need;
 use etcd_api::etcdserverpb as pb;
 use etcd_api::etcdserverpb::lease_server::Lease;
 use futures_util::StreamExt;
-use futures_util::stream::{self, BoxStream};
+use futures_util::stream;
 use proto::admin::v1::Verb;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::wire::Asked;
 use super::{Client, Etcd, errors};
-use crate::net::stop_begins;
+use crate::net::{Streamed, stop_begins};
 
 /// How many keep-alives of a stream are in progress at once. They go through the log, so one at a time would be too
 /// slow for a client with many leases.
@@ -82,7 +82,7 @@ impl Client {
 
 #[tonic::async_trait]
 impl Lease for Etcd {
-    type LeaseKeepAliveStream = BoxStream<'static, Result<pb::LeaseKeepAliveResponse, Status>>;
+    type LeaseKeepAliveStream = Streamed<pb::LeaseKeepAliveResponse>;
 
     async fn lease_grant(
         &self,
@@ -106,14 +106,14 @@ impl Lease for Etcd {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let (mut client, requests) = self.client(request)?;
         client.authorize(|check| check(Need::AnyOf(&[Verb::EtcdWrite])))?;
-        let closing = client.call.closing();
+        let (closing, connection) = (client.call.closing(), client.answers.clone());
         let answers = requests.take_until(stop_begins(closing.clone())).map(move |asked| {
             let client = client.clone();
             async move { client.keep_alive(asked?.id).await }
         });
         let end = stream::once(async move { *closing.borrow() })
             .filter_map(|is_closing| ready(is_closing.then(|| Err(errors::stopped()))));
-        Ok(Response::new(answers.buffered(KEEP_ALIVES).chain(end).boxed()))
+        Ok(connection.stream(answers.buffered(KEEP_ALIVES).chain(end)))
     }
 
     async fn lease_time_to_live(

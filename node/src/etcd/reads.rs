@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::{Client, RETRY, convert, errors, rights};
+use crate::net::Unread;
 use crate::store_loop::EtcdReader;
 
 /// The room of most reads. Those that need more start again, one at a time.
@@ -83,6 +84,7 @@ impl Client {
             let read = Arc::clone(&read);
             move || read(room)
         };
+        let mut reservation = None::<Arc<Unread>>;
         let result = loop {
             let result = match is_short {
                 false => node.spans.run(with_room(USUAL_BYTES)).await,
@@ -95,19 +97,25 @@ impl Client {
             match result {
                 Some(Ok(response)) => {
                     let size = response.encoded_len();
-                    if self.answers.admits(size) {
+                    if reservation.take().is_some() || self.answers.admits(size) {
                         return Ok(response);
                     }
                     // Responses that waited would take the memory that is lacking.
                     drop(response);
-                    self.await_memory(|| self.answers.admits(size)).await?;
+                    let reserved = reservation.insert(self.answers.reservation());
+                    self.await_memory(|| self.answers.reserve(reserved, 0, size)).await?;
                 }
                 Some(Err(Failure::Refused(Error::ResponseTooLarge { .. }))) => {
-                    let most = u32::try_from(node.largest_response).unwrap_or(u32::MAX);
-                    let mut room = node.large.take(most).await.ok_or_else(errors::stopped)?;
+                    let mut room = loop {
+                        match self.answers.take_apart(&node.large, node.largest_response) {
+                            Some(room) => break room,
+                            None => sleep(RETRY).await,
+                        }
+                    };
                     let result = node.spans.run(with_room(node.largest_response)).await;
                     if let Some(Ok(response)) = &result {
-                        self.large = room.split(response.encoded_len().min(room.num_permits())).map(Arc::new);
+                        let used = room.split(response.encoded_len().min(room.num_permits()));
+                        self.large = used.map(|used| self.answers.apart(used));
                     }
                     break result;
                 }
@@ -173,7 +181,7 @@ impl Client {
 
     /// Returns the keys in several messages. Only the last has a header and a count.
     pub(super) async fn range_stream(
-        mut self,
+        &mut self,
         asked: pb::RangeRequest,
     ) -> Result<BoxStream<'static, Result<pb::RangeResponse, Status>>, Status> {
         let mut range = convert::range(&asked)?;
@@ -191,8 +199,13 @@ impl Client {
         }
         let reader = self.reader(asked.serializable, |check| check(rights::to_read(&range.keys))).await?;
         range.revision = reader.revision_for(&range).map_err(errors::status)?;
-        let rest =
-            Rest { client: self, current: reader.revisions().current, reader: Some(reader), range, sent: 0 };
+        let rest = Rest {
+            client: self.clone(),
+            current: reader.revisions().current,
+            reader: Some(reader),
+            range,
+            sent: 0,
+        };
         let chunks = stream::try_unfold(Some(rest), async |rest| {
             let Some(mut rest) = rest else { return Ok(None) };
             let chunk = rest.next().await?;

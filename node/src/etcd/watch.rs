@@ -19,14 +19,16 @@ use store::command::request::{self, Reply, RequestError, Token};
 use store::range::RangeError;
 use store::range::etcd::Event;
 use store::watch::WatchError;
-use store::watch::etcd::{Create, HistoryRead, News, Request as Asked, Response as Told, StreamId, Streams};
+use store::watch::etcd::{
+    Create, Demand, HistoryRead, News, Request as Asked, Response as Told, StreamId, Streams,
+};
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Client, Etcd, RETRY, STREAMS_PER_CONNECTION, Shared, convert, errors, rights};
 use crate::api::Machine;
 use crate::guard::WatchSlot;
-use crate::net::stop_begins;
+use crate::net::{Streamed, Unread, stop_begins};
 use crate::store_loop::now;
 
 /// Watches get half of a connection's streams, so that they never block a keep-alive.
@@ -107,6 +109,8 @@ pub struct WatchStream {
     requests: Option<BoxStream<'static, Result<pb::WatchRequest, Status>>>,
     /// The version of the rules that have allowed all watches, and whether they were enforced.
     checked_by: Option<(u64, bool)>,
+    /// Counts the events of an incomplete revision, and the room for the next event.
+    reservation: Arc<Unread>,
     look: Interval,
     /// Completes when the connection is about to close.
     stop: Fuse<BoxFuture<'static, ()>>,
@@ -140,6 +144,7 @@ impl Client {
             id,
             requests,
             checked_by: None,
+            reservation: self.answers.reservation(),
             look,
             stop,
             has_ended: false,
@@ -208,20 +213,25 @@ impl WatchStream {
         }
         let told = loop {
             let had_room = self.read_requests(context)?;
-            while !self.client.answers.may_stream() {
-                ready!(self.look.poll_tick(context));
-            }
-            let told = self.node.streams.with(|state| {
-                let told = state.machine.poll_response(now().time, self.id);
+            let room = self.client.answers.room_on_stream().max(self.reservation.bytes());
+            let (told, Demand { held, needed }) = self.node.streams.with(|state| {
+                let told = state.machine.poll_within(now().time, self.id, room);
                 if told.is_none() {
                     state.wake_later(self.id, context.waker());
                 }
-                told
+                (told, state.machine.demand(self.id))
             });
-            match told {
-                Some(told) => break told,
-                None if had_room || !self.accepts_request() => return Poll::Pending,
-                None => {}
+            if let Some(told) = told {
+                self.reservation.set(held);
+                break told;
+            }
+            if needed <= room {
+                self.reservation.set(needed);
+                if had_room || !self.accepts_request() {
+                    return Poll::Pending;
+                }
+            } else if !self.client.answers.reserve(&self.reservation, held, needed) {
+                ready!(self.look.poll_tick(context));
             }
         };
         let told = told.map_err(|error| match error {
@@ -298,13 +308,13 @@ impl Drop for WatchStream {
 
 #[tonic::async_trait]
 impl Watch for Etcd {
-    type WatchStream = WatchStream;
+    type WatchStream = Streamed<pb::WatchResponse>;
 
     async fn watch(
         &self,
         request: Request<Streaming<pb::WatchRequest>>,
-    ) -> Result<Response<WatchStream>, Status> {
+    ) -> Result<Response<Self::WatchStream>, Status> {
         let (client, requests) = self.client(request)?;
-        Ok(client.respond(client.watch(requests)?))
+        Ok(client.stream(client.watch(requests)?))
     }
 }

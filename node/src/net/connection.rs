@@ -21,7 +21,7 @@ const HELD: usize = 4 << 10;
 const SILENCE: Duration = Duration::from_secs(60);
 /// The reason in the GOAWAY frame that disconnects a client which reads no answers.
 const UNREAD: &str =
-    "answers were not read for a minute, and other clients need the memory: read answers, or cancel the call";
+    "answers were not read while other clients needed the memory: read answers, or cancel the call";
 
 /// Encodes a GOAWAY frame (RFC 9113, section 6.8), which closes the connection and blames this client.
 fn go_away(reason: &str) -> Vec<u8> {
@@ -46,8 +46,6 @@ pub struct Connection<S> {
     /// Whether everything written so far ends with a complete frame.
     flushed: bool,
     answers: Answers,
-    /// How often the client had read answers at the last tick.
-    answers_read: Option<usize>,
     /// Only on the port for etcd's clients.
     for_etcd: Option<(FirstBytes, Authorities)>,
     /// Released when the connection is dropped.
@@ -65,8 +63,7 @@ impl<S> Connection<S> {
         // While this process is paused, nothing can be heard.
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let held = BytesMut::new();
-        let (heard, flushed, answers_read) = (false, true, None);
-        Self { socket, held, heard, look, flushed, answers, answers_read, for_etcd: None, _place: place }
+        Self { socket, held, heard: false, look, flushed: true, answers, for_etcd: None, _place: place }
     }
 
     /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response, and the authorities
@@ -84,20 +81,23 @@ impl<S: AsyncWrite + Unpin> Connection<S> {
         context: &mut Context<'_>,
         done: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        while done.is_pending() && self.look.poll_tick(context).is_ready() {
-            let is_http1 = self.for_etcd.as_ref().is_some_and(|(first_bytes, _)| first_bytes.are_http1());
+        if done.is_ready() {
+            return done;
+        }
+        let is_http1 = self.for_etcd.as_ref().is_some_and(|(first_bytes, _)| first_bytes.are_http1());
+        if self.answers.are_abandoned(context.waker()) {
+            if self.flushed && !is_http1 {
+                // If the socket does not accept it at once, the connection closes without an explanation.
+                let _ = Pin::new(&mut self.socket).poll_write(context, &go_away(UNREAD));
+            }
+            return Poll::Ready(Err(io::Error::other(UNREAD)));
+        }
+        while self.look.poll_tick(context).is_ready() {
             if !std::mem::take(&mut self.heard) && !is_http1 {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
-            if self.answers.are_abandoned(&mut self.answers_read) {
-                if self.flushed && !is_http1 {
-                    // If the socket does not accept it at once, the connection closes without an explanation.
-                    let _ = Pin::new(&mut self.socket).poll_write(context, &go_away(UNREAD));
-                }
-                return Poll::Ready(Err(io::Error::other(UNREAD)));
-            }
         }
-        done
+        Poll::Pending
     }
 
     /// Writes the held bytes and, in the same call, as much of `more` as the socket accepts. Returns how much of
@@ -313,19 +313,21 @@ mod tests {
     #[tokio::test]
     async fn a_client_that_reads_no_answers_is_disconnected_with_a_reason() {
         let (socket, mut client) = tokio::io::duplex(1 << 10);
-        let answers = answers();
-        answers.add(1 << 20);
-        let mut connection = Connection::with_silence(socket, place(), answers, Duration::from_millis(50));
+        let memory = Arc::new(ResponseMemory::new(1 << 20));
+        let (answers, other) = (Answers::new(&memory), Answers::new(&memory));
+        let unread = answers.unread(1 << 20);
+        let mut connection = Connection::new(socket, place(), answers);
         // The client is alive: its gRPC library answers pings.
         let heard = async {
-            while client.write_all(&[1]).await.is_ok() {
-                tokio::time::sleep(Duration::from_millis(5)).await;
+            while !other.has_room(1, true) {
+                let _ = client.write_all(&[1]).await;
+                tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
         let ended = async {
             loop {
                 if let Err(ended) = connection.read_u8().await {
-                    drop(connection);
+                    drop((connection, unread));
                     return ended;
                 }
             }

@@ -22,6 +22,9 @@ use crate::process::Termination;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The interval between TCP keep-alives.
 const PROBE: Duration = Duration::from_secs(15);
+/// The kernel takes no more answers for a client once this much is unsent. It would otherwise hold several MiB for each
+/// client that does not read, and that counts towards the memory of a container.
+const UNSENT_BYTES: u32 = 64 << 10;
 /// The maximum number of accepted connections that wait for a server.
 const WAITING: usize = 16;
 
@@ -212,7 +215,10 @@ impl Door {
             let door = self.clone();
             async move {
                 let (socket, place) = accepted?;
-                let answers = Answers::new(&door.response_memory);
+                if door.port == Port::Client {
+                    SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES)?;
+                }
+                let answers = Answers::on_port(&door.response_memory, door.port);
                 let accepted = door.guard.accept(door.port, door.with_http1, socket).await;
                 let (stream, pass) = accepted.inspect_err(|error| door.tell(error))?;
                 let connection = Connection::new(stream, place, answers).with_http1(door.with_http1);

@@ -26,6 +26,8 @@ use crate::net::{Accepted, stop_begins};
 const CANCELLED_CALLS: usize = 4_096;
 /// The time between pings, and for their answers. It limits how long a client or peer that vanished holds its streams.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
+/// Limits the headers of a request in HTTP/1.1, and what a connection buffers of a response. Nothing counts that buffer.
+const HTTP1_BUFFER_BYTES: usize = 32 << 10;
 
 /// The settings of the connections on one port. tonic's own server would copy the services for every call.
 pub(super) type Server = Builder<TokioExecutor>;
@@ -34,7 +36,7 @@ pub(super) type Server = Builder<TokioExecutor>;
 pub(super) fn server() -> Server {
     let mut server = Server::new(TokioExecutor::new());
     // Without a timer, headers could take for ever to arrive.
-    server.http1().timer(TokioTimer::new());
+    server.http1().timer(TokioTimer::new()).max_buf_size(HTTP1_BUFFER_BYTES);
     server
         .http2()
         .timer(TokioTimer::new())

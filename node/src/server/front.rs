@@ -23,13 +23,13 @@ use crate::api::{KvMethod, KvService};
 use crate::errors;
 use crate::etcd::{self, Etcd};
 use crate::guard::{Call, Pass};
-use crate::net::{Bounded, Deadline, Remote, RequestMemory, counted};
+use crate::net::{Bounded, Deadline, Remote, RequestMemory, counted, with_messages};
 
 /// The interval between checks whether the rules of access are known.
 const LOOK: Duration = Duration::from_millis(20);
 
 type Answer = BoxFuture<Response<Body>, Infallible>;
-/// An answer whose large pieces count as unread until they are sent.
+/// An answer whose frames count as unread until they are sent.
 type CountedAnswer = MapOk<Answer, fn(Response<Body>) -> Response<Body>>;
 
 /// The services on one port.
@@ -57,15 +57,19 @@ pub struct Front {
 }
 
 impl Front {
-    pub fn answer(&self, mut request: Request<Body>) -> CountedAnswer {
+    pub fn answer(&self, request: Request<Body>) -> CountedAnswer {
+        self.remote.iter().for_each(|remote| remote.answers.note_call());
+        self.answer_uncounted(request).map_ok(|response| counted(with_messages(response)))
+    }
+
+    fn answer_uncounted(&self, mut request: Request<Body>) -> Answer {
         if let Some((.., gateway)) = &self.services.etcd
             && etcd::is_for_gateway(&request)
         {
             self.name_remote(&mut request);
             let (front, memory) = (self.clone(), self.services.request_memory.clone());
-            let front = BoxService::new(service_fn(move |request| front.answer(request)));
-            let answer: Answer = Box::pin(gateway.clone().answer_http(request, front, memory));
-            return answer.map_ok(counted);
+            let call = service_fn(move |request| front.answer_uncounted(request).map_ok(with_messages));
+            return Box::pin(gateway.clone().answer_http(request, BoxService::new(call), memory));
         }
         let (answer, deadline, late): (_, _, fn() -> Status) =
             if let Some((_, patience, _)) = self.services.etcd {
@@ -79,12 +83,11 @@ impl Front {
                 };
                 (self.dispatch(request, deadline), deadline, late)
             };
-        let answer = match (answer, deadline) {
+        match (answer, deadline) {
             (Ok(answer), Some(deadline)) => Box::pin(before(deadline, late, answer)),
             (Ok(answer), None) => answer,
             (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
-        };
-        answer.map_ok(counted)
+        }
     }
 
     fn dispatch(&self, request: Request<Body>, deadline: Option<Deadline>) -> Result<Answer, Status> {

@@ -2,13 +2,14 @@
 //! history of the clients is checked against the logs of the nodes.
 //!
 //! ```text
-//!   client    a client that retries each request until its outcome is known
-//!   calls     single calls for watches and leases
-//!   wire      conversions between requests and their protobuf messages
-//!   load      several clients, and the longest time without a successful write
-//!   proxy     connections between nodes that can be cut, also in one direction
-//!   strace    disks that fail or stall
-//!   verify    checks the history against the logs, and the logs against each other and against the data
+//!   client      a client that retries each request until its outcome is known
+//!   calls       single calls for watches and leases
+//!   wire        conversions between requests and their protobuf messages
+//!   load        several clients, and the longest time without a successful write
+//!   memory_cap  a limit on the memory of a node, which the kernel enforces
+//!   proxy       connections between nodes that can be cut, also in one direction
+//!   strace      disks that fail or stall
+//!   verify      checks the history against the logs, and the logs against each other and against the data
 //! ```
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "for tests only")]
@@ -16,6 +17,7 @@
 pub mod calls;
 mod client;
 mod load;
+mod memory_cap;
 mod proxy;
 mod strace;
 mod verify;
@@ -25,6 +27,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 pub use load::{Load, Seen};
+pub use memory_cap::MemoryCap;
 pub use proxy::Proxies;
 pub use strace::BadSyncs;
 pub use verify::verify;

@@ -130,8 +130,8 @@ impl Watches {
         until: Timestamp,
     ) -> Option<Result<Response, WatchError>> {
         self.by_id.get_mut(&id)?.waits_since.get_or_insert(now);
-        let has_response = self.next_bytes(id) <= room && self.advance(now, id);
-        if self.next_bytes(id) > room {
+        let has_response = self.next_bytes_until(id, until) <= room && self.advance(now, id);
+        if self.next_bytes_until(id, until) > room {
             // The value is not read for it, and may be dropped. Otherwise each such watch would keep one in memory.
             self.stop_waiting(id);
             return None;
@@ -172,8 +172,15 @@ impl Watches {
     /// Returns the size of the next event that a watch has to send, with its value. It is 0 if there is none.
     #[must_use]
     pub fn next_bytes(&self, id: WatchId) -> usize {
+        self.next_bytes_until(id, Timestamp::MAX)
+    }
+
+    /// Like [`Watches::next_bytes`], without the events after `until`.
+    pub(super) fn next_bytes_until(&self, id: WatchId, until: Timestamp) -> usize {
         match self.by_id.get(&id).map(|watch| &watch.stage) {
-            Some(Stage::Streaming(stream)) => stream.next_event().map_or(0, full_size),
+            Some(Stage::Streaming(stream)) => {
+                stream.next_event().filter(|next| next.version <= until).map_or(0, full_size)
+            }
             _ => 0,
         }
     }

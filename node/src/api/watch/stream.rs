@@ -1,6 +1,7 @@
 //! The responses of one watch. They are only made while the client reads them.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use super::Watching;
 use crate::api::{Executor, convert};
 use crate::errors;
 use crate::guard::{Call, WatchSlot};
-use crate::net::{Answers, stop_begins};
+use crate::net::{Answers, Streamed, Unread, stop_begins};
 
 /// The interval between checks for memory, while too many answers are unread.
 const LOOK: Duration = Duration::from_millis(100);
@@ -32,6 +33,8 @@ pub struct WatchStream {
     /// A request that needs the same rights.
     read: ProtoRequest,
     answers: Answers,
+    /// The room for the next event, while its value is read.
+    reservation: Arc<Unread>,
     look: Interval,
     /// Completes when the connection is about to close.
     stop: Fuse<BoxFuture<'static, ()>>,
@@ -46,7 +49,7 @@ impl WatchStream {
         executor: &Executor,
         limit: usize,
         mut request: Request<WatchRequest>,
-    ) -> Result<Response<Self>, Status> {
+    ) -> Result<Response<Streamed<WatchResponse>>, Status> {
         let (answers, call) = (executor.answers(request.extensions()), Call::of(request.extensions_mut())?);
         let WatchRequest { start, end, after, keyspace } = request.into_inner();
         convert::no_keyspace(&keyspace).map_err(errors::status)?;
@@ -65,12 +68,13 @@ impl WatchStream {
         let (mut look, stop) = (interval(LOOK), stop_begins(call.closing()).boxed().fuse());
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (watching, own) = (watching.clone(), answers.clone());
-        Ok(answers.count(Self {
+        Ok(answers.stream(Self {
             watching,
             id,
             call,
             read,
             answers: own,
+            reservation: answers.reservation(),
             look,
             stop,
             has_ended: false,
@@ -85,12 +89,18 @@ impl WatchStream {
             )));
         }
         let response = loop {
-            match ready!(self.watching.poll_response(self.id, self.answers.room_on_stream(), context.waker()))
-            {
-                Some(response) => break response,
-                None => ready!(self.look.poll_tick(context)),
-            };
+            let room = self.answers.room_on_stream().max(self.reservation.bytes());
+            match self.watching.poll_response(self.id, room, context.waker()) {
+                Ok(response) => break response,
+                Err(needed) if needed <= room => {
+                    self.reservation.set(needed);
+                    return Poll::Pending;
+                }
+                Err(needed) if self.answers.reserve(&self.reservation, 0, needed) => {}
+                Err(_) => _ = ready!(self.look.poll_tick(context)),
+            }
         };
+        self.reservation.set(0);
         let response = response.map_err(|error| match error {
             WatchError::Refused(error) => errors::detail(&error, |_| None),
             WatchError::Unavailable => resume(error.to_string()),

@@ -1,7 +1,7 @@
 //! The native watches of a node.
 
 use std::sync::Arc;
-use std::task::{Poll, Waker};
+use std::task::Waker;
 
 use raft::Time;
 use store::command::request::{self, Reply, Request, RequestError, Token};
@@ -29,7 +29,10 @@ impl Machine for Watches {
     }
 
     fn take_ready(&mut self) -> impl IntoIterator<Item = WatchId> {
-        self.take_ready()
+        let ready = self.take_ready();
+        // A stream is not polled again while its client does not read what it was sent before.
+        ready.iter().for_each(|id| self.stop_waiting(*id));
+        ready
     }
 
     fn next_deadline(&self) -> Option<Time> {
@@ -55,20 +58,19 @@ impl Watching {
         });
     }
 
-    /// Returns the next response, or `None` if its first event is larger than `room`.
+    /// Returns the next response. Without one, it returns the size of the next event, or 0 if there is none. If that
+    /// fits into `room`, the reader is woken once there is a response.
     pub(super) fn poll_response(
         &self,
         id: WatchId,
         room: usize,
         reader: &Waker,
-    ) -> Poll<Option<Result<Response, WatchError>>> {
+    ) -> Result<Result<Response, WatchError>, usize> {
         self.0.with(|state| {
-            let response = state.machine.poll_response(now().time, id, room);
-            if response.is_some() || state.machine.lacks_room(id, room) {
-                return Poll::Ready(response);
-            }
-            state.wake_later(id, reader);
-            Poll::Pending
+            state.machine.poll_response(now().time, id, room).ok_or_else(|| {
+                state.wake_later(id, reader);
+                state.machine.next_bytes(id)
+            })
         })
     }
 

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   call       one request, as a gRPC call
+//!   grpc       makes that call, and returns its encoded messages
 //!   methods    the method of each path
 //!   requests   JSON to protobuf
 //!   responses  protobuf and errors to JSON
@@ -9,15 +10,17 @@
 //! ```
 
 mod call;
+mod grpc;
 mod methods;
 mod pages;
 mod requests;
 mod responses;
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 
 use tonic::body::Body;
-use tonic::codegen::http::header::CONTENT_TYPE;
+use tonic::codegen::http::header::{CONNECTION, CONTENT_TYPE};
 use tonic::codegen::http::{HeaderValue, Request, Response, StatusCode, Version};
 use tower::util::BoxService;
 
@@ -44,11 +47,16 @@ impl Etcd {
         memory: RequestMemory,
     ) -> Result<Response<Body>, Infallible> {
         let answers = self.0.executor.answers(request.extensions());
+        let is_http1 = request.version() < Version::HTTP_2;
         let mut response = match pages::Page::at(request.uri().path()) {
             Some(page) => page.show(&self, request.into_parts().0).await,
-            None => call::answer(self, request, services, memory).await,
+            None => call::answer(request, services, memory).await,
         };
-        // This has its large pieces counted until they are sent.
+        // A connection that is closed between two requests may lose the second one. So its client is told beforehand.
+        if is_http1 && self.0.node.is_leaving.load(Ordering::Relaxed) {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        // This has its frames counted until they are sent.
         response.extensions_mut().insert(answers);
         Ok(response)
     }

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::io::Write;
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use prost::encoding::{DecodeContext, decode_key, decode_varint, skip_field};
@@ -10,9 +11,10 @@ use serde_json::json;
 use tonic::codegen::http::StatusCode;
 use tonic::{Code, Status};
 
-use crate::etcd::{Etcd, errors};
+use super::grpc::Encoded;
+use crate::net::Unread;
 
-/// A larger message is converted part by part, since it would take many times its size, and on another thread.
+/// A larger message is converted part by part, since it would take many times its size.
 const SMALL_BYTES: usize = 64 << 10;
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -24,70 +26,137 @@ pub(super) enum Form {
     Line,
 }
 
-/// Converts an encoded message.
-pub(super) async fn message(
-    etcd: Etcd,
+/// The JSON of a message, in parts that are only made when the client has read the earlier ones.
+pub(super) struct Json {
+    /// The message, and then the messages in it that have been begun. Empty at the end.
+    objects: Vec<Object>,
+    before: &'static str,
+    after: &'static str,
+    unread: Option<Arc<Unread>>,
+}
+
+/// What is left to write of a message.
+struct Object {
     kind: MessageDescriptor,
-    message: Bytes,
-    form: Form,
-) -> Result<Bytes, Status> {
-    let is_small = message.len() <= SMALL_BYTES;
-    let convert = move || {
+    rest: Bytes,
+    is_begun: bool,
+    /// Its encoded fields that are not messages. They are written last.
+    plain: Vec<u8>,
+    /// The field that was written last.
+    open: Option<FieldDescriptor>,
+}
+
+/// What a step has done to an object.
+enum Step {
+    Continued,
+    Entered(Object),
+    Closed,
+}
+
+impl Json {
+    pub(super) fn new(kind: MessageDescriptor, Encoded { bytes, unread }: Encoded, form: Form) -> Self {
         let (before, after) = match form {
             Form::Body => ("", ""),
             Form::Line => ("{\"result\":", "}\n"),
         };
-        let mut json = Vec::from(before);
-        write(&kind, message, &mut json)?;
-        json.extend(after.as_bytes());
+        Self { objects: vec![Object::new(kind, bytes)], before, after, unread }
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.objects.is_empty()
+    }
+
+    fn next_part(&mut self) -> Result<Bytes, Failure> {
+        let mut json = Vec::from(std::mem::take(&mut self.before));
+        while json.len() < SMALL_BYTES
+            && let Some(object) = self.objects.last_mut()
+        {
+            match object.step(&mut json)? {
+                Step::Continued => {}
+                Step::Entered(inner) => self.objects.push(inner),
+                Step::Closed => _ = self.objects.pop(),
+            }
+        }
+        self.unread.iter().for_each(|unread| unread.moved());
+        if self.is_complete() {
+            json.extend(self.after.as_bytes());
+            self.unread = None;
+        }
         json.shrink_to_fit();
-        Ok::<_, Failure>(json.into())
-    };
-    let converted = if is_small {
-        convert()
-    } else {
-        etcd.0.node.spans.run(convert).await.ok_or_else(errors::stopped)?
-    };
-    converted.map_err(|error| Status::internal(format!("the response cannot be written as JSON: {error}")))
+        Ok(json.into())
+    }
 }
 
-fn write(kind: &MessageDescriptor, message: Bytes, json: &mut Vec<u8>) -> Result<(), Failure> {
-    if message.len() <= SMALL_BYTES {
-        return write_whole(kind, message, json);
+impl Iterator for Json {
+    type Item = Result<Bytes, Status>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        (!self.is_complete()).then(|| {
+            self.next_part().map_err(|error| {
+                self.objects.clear();
+                Status::internal(format!("the response cannot be written as JSON: {error}"))
+            })
+        })
     }
-    let (mut rest, mut plain, mut open) = (message, Vec::new(), None::<FieldDescriptor>);
-    let end_of = |field: FieldDescriptor| if field.is_list() { "]," } else { "," };
-    json.push(b'{');
-    while rest.has_remaining() {
-        let start = rest.clone();
-        let (number, wire_type) = decode_key(&mut rest)?;
-        let mut value = rest.clone();
-        skip_field(wire_type, number, &mut rest, DecodeContext::default())?;
-        let Some((Kind::Message(inner), field)) = kind.get_field(number).map(|field| (field.kind(), field))
+}
+
+impl Object {
+    fn new(kind: MessageDescriptor, message: Bytes) -> Self {
+        Self { kind, rest: message, is_begun: false, plain: Vec::new(), open: None }
+    }
+
+    fn step(&mut self, json: &mut Vec<u8>) -> Result<Step, Failure> {
+        if !std::mem::replace(&mut self.is_begun, true) {
+            if self.rest.len() <= SMALL_BYTES {
+                return write_whole(&self.kind, self.rest.clone(), json).map(|()| Step::Closed);
+            }
+            json.push(b'{');
+        }
+        if self.rest.has_remaining() {
+            self.next_field(json)
+        } else {
+            self.close(json).map(|()| Step::Closed)
+        }
+    }
+
+    fn end_of_open_field(&self) -> &'static str {
+        self.open.as_ref().map_or("", |field| if field.is_list() { "]," } else { "," })
+    }
+
+    fn next_field(&mut self, json: &mut Vec<u8>) -> Result<Step, Failure> {
+        let start = self.rest.clone();
+        let (number, wire_type) = decode_key(&mut self.rest)?;
+        let mut value = self.rest.clone();
+        skip_field(wire_type, number, &mut self.rest, DecodeContext::default())?;
+        let Some((Kind::Message(inner), field)) =
+            self.kind.get_field(number).map(|field| (field.kind(), field))
         else {
-            plain.extend(&start[..start.len() - rest.len()]);
-            continue;
+            self.plain.extend(&start[..start.len() - self.rest.len()]);
+            return Ok(Step::Continued);
         };
         // The node encodes the elements of a list one after the other.
-        if open.as_ref() == Some(&field) {
+        if self.open.as_ref() == Some(&field) {
             json.push(b',');
         } else {
-            let (end, begin) = (open.map_or("", end_of), if field.is_list() { "[" } else { "" });
-            write!(json, "{end}\"{}\":{begin}", field.name())?;
-            open = Some(field);
+            let begin = if field.is_list() { "[" } else { "" };
+            write!(json, "{}\"{}\":{begin}", self.end_of_open_field(), field.name())?;
+            self.open = Some(field);
         }
         decode_varint(&mut value)?;
-        write(&inner, value.split_to(value.len() - rest.len()), json)?;
+        Ok(Step::Entered(Self::new(inner, value.split_to(value.len() - self.rest.len()))))
     }
-    json.extend(open.map_or("", end_of).as_bytes());
-    // The other fields go into the same object.
-    let brace = json.len();
-    write_whole(kind, plain.into(), json)?;
-    json.remove(brace);
-    if json.ends_with(b",}") {
-        json.remove(json.len() - 2);
+
+    fn close(&mut self, json: &mut Vec<u8>) -> Result<(), Failure> {
+        json.extend(self.end_of_open_field().as_bytes());
+        // The other fields go into the same object.
+        let brace = json.len();
+        write_whole(&self.kind, std::mem::take(&mut self.plain).into(), json)?;
+        json.remove(brace);
+        if json.ends_with(b",}") {
+            json.remove(json.len() - 2);
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn write_whole(kind: &MessageDescriptor, message: Bytes, json: &mut Vec<u8>) -> Result<(), Failure> {
@@ -145,12 +214,13 @@ mod tests {
         let responses = ranges.map(|range| ResponseOp { response: Some(Response::ResponseRange(range)) });
         for succeeded in [true, false] {
             let message = TxnResponse { header, succeeded, responses: responses.to_vec() }.encode_to_vec();
-            let [in_parts, whole] = [write, write_whole].map(|write| {
-                let mut json = Vec::new();
-                write(&kind, message.clone().into(), &mut json).unwrap();
-                serde_json::from_slice::<Value>(&json).unwrap()
-            });
-            assert_eq!(in_parts, whole);
+            let (bytes, mut whole) = (Bytes::from(message), Vec::new());
+            write_whole(&kind, bytes.clone(), &mut whole).unwrap();
+            let parts = Json::new(kind.clone(), Encoded { bytes, unread: None }, Form::Body);
+            let parts: Vec<_> = parts.map(Result::unwrap).collect();
+            assert!(parts.len() > 2);
+            let parse = |json: &[u8]| serde_json::from_slice::<Value>(json).unwrap();
+            assert_eq!(parse(&parts.concat()), parse(&whole));
         }
     }
 }

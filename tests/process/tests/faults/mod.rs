@@ -14,6 +14,7 @@ mod pause;
 mod placement;
 mod ranges;
 mod regions;
+mod slow_readers;
 mod snapshot;
 mod sync;
 mod upgrade;

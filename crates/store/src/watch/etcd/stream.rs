@@ -313,7 +313,7 @@ impl Stream {
         let until = watcher.holds().or(limit).map_or(Timestamp::MAX, |until| EventId::end_of(until).packed());
         let left = room.saturating_sub(size);
         let Some(response) = shared.watches.poll_until(now, watcher.inner, left, until) else {
-            let next = shared.watches.next_bytes(watcher.inner);
+            let next = shared.watches.next_bytes_until(watcher.inner, until);
             if next > 0 {
                 self.needed = self.needed.max(size + next);
             }

@@ -1,0 +1,93 @@
+//! The connections that wait for memory. They keep asking, so nobody has to be woken.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::{Duration, Instant};
+
+/// A connection loses its place if it does not ask again within this time.
+const ABSENCE: Duration = Duration::from_millis(500);
+
+/// When a client last made a call or read an answer, by the clock of shortages, and then the id of its connection.
+pub(super) type Activity = (u64, u64);
+
+/// Who is served first.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Order {
+    LongestWaiting,
+    LastActive,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Line {
+    last_ticket: u64,
+    /// The place of each connection.
+    places: HashMap<u64, Place>,
+    /// The bytes that each waits for, in both orders.
+    by_ticket: BTreeMap<u64, usize>,
+    by_activity: BTreeMap<Activity, usize>,
+}
+
+#[derive(Debug)]
+struct Place {
+    ticket: u64,
+    bytes: usize,
+    activity: Activity,
+    asked: Instant,
+}
+
+impl Line {
+    pub(super) fn is_empty(&self) -> bool {
+        self.places.is_empty()
+    }
+
+    /// Returns how many bytes a connection has to leave for the first in the line.
+    pub(super) fn kept_from(&self, activity @ (_, connection): Activity, order: Order) -> usize {
+        let ticket = self.places.get(&connection).map_or(u64::MAX, |place| place.ticket);
+        let bytes = match order {
+            Order::LongestWaiting => self.by_ticket.range(..ticket).next().map(|(_, bytes)| bytes),
+            Order::LastActive => self
+                .by_activity
+                .last_key_value()
+                .filter(|(first, _)| **first > activity)
+                .map(|(_, bytes)| bytes),
+        };
+        bytes.copied().unwrap_or_default()
+    }
+
+    /// Gives a connection a place, or lets it keep the one that it has. The place is for its largest answer.
+    pub(super) fn wait(&mut self, activity @ (_, connection): Activity, bytes: usize, now: Instant) {
+        if self.has_larger(connection, bytes) {
+            return;
+        }
+        self.last_ticket += 1;
+        let ticket = self.places.get(&connection).map_or(self.last_ticket, |place| place.ticket);
+        self.leave(connection);
+        self.places.insert(connection, Place { ticket, bytes, activity, asked: now });
+        self.by_ticket.insert(ticket, bytes);
+        self.by_activity.insert(activity, bytes);
+    }
+
+    /// Notes that a connection has got `bytes`. It keeps its place if that is for a larger answer.
+    pub(super) fn served(&mut self, connection: u64, bytes: usize) {
+        if !self.has_larger(connection, bytes) {
+            self.leave(connection);
+        }
+    }
+
+    fn has_larger(&self, connection: u64, bytes: usize) -> bool {
+        self.places.get(&connection).is_some_and(|place| place.bytes > bytes)
+    }
+
+    fn leave(&mut self, connection: u64) {
+        if let Some(place) = self.places.remove(&connection) {
+            self.by_ticket.remove(&place.ticket);
+            self.by_activity.remove(&place.activity);
+        }
+    }
+
+    pub(super) fn drop_absent(&mut self, now: Instant) {
+        let absent =
+            self.places.iter().filter(|(_, place)| now.saturating_duration_since(place.asked) >= ABSENCE);
+        let absent: Vec<_> = absent.map(|(connection, _)| *connection).collect();
+        absent.into_iter().for_each(|connection| self.leave(connection));
+    }
+}
