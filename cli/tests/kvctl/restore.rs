@@ -45,7 +45,7 @@ async fn only_a_place_that_certainly_has_no_backup_is_reported_as_such() {
     let (place, key) = (&folder.path("place"), &folder.path("key"));
     fs::write(key, "a".repeat(64)).unwrap();
     let probe = |place: &str, name: &str, more: &[&str]| {
-        kvctl(&[], &[&["restore", place, "--probe", "--name", name, "-o", "json"], more].concat())
+        kvctl(&cluster.nodes, &[&["restore", place, "--probe", "--name", name, "-o", "json"], more].concat())
     };
     let keyed = |name, more: &[&str]| probe(place, name, &[&["--key-file", key], more].concat());
     keyed("shop/kv", &[]).fails(2, "cannot be used");
