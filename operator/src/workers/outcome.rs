@@ -25,8 +25,9 @@ const MOST_ERROR: usize = 4_096;
 /// How kvctl refuses a flag that it does not know.
 pub const OLD_IMAGE: &str = "error: unexpected argument";
 /// The flags that errors name, and the fields that set them.
-const PLACE_FIELDS: [(&str, &str); 3] = [
+const PLACE_FIELDS: [(&str, &str); 4] = [
     ("--key-file", "place.keySecret"),
+    ("its PEM file in SSL_CERT_FILE", "a Secret with its certificate in place.caSecret"),
     ("--unencrypted", "place.unencrypted"),
     ("--machine-credentials", "place.machineCredentials"),
 ];
