@@ -21,5 +21,7 @@ mod oracle;
 mod privileges;
 mod protocol;
 mod reads;
+mod recovery;
 mod rules;
+mod sequences;
 mod simulation;

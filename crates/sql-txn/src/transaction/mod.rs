@@ -1,5 +1,6 @@
 //! A transaction, over all its tries.
 
+mod audit;
 mod claims;
 mod commit;
 mod deferred;
@@ -28,6 +29,7 @@ use deferred::Deferrals;
 pub use deferred::Deferred;
 pub use load::Load;
 use reads::Reads;
+pub use sequences::CachedValues;
 use sequences::Drawn;
 pub use space::Growth;
 use writes::Writes;
