@@ -113,7 +113,7 @@ impl Args {
             return Err(Failure::Usage("a socket does not serve etcd's API: set --endpoints".to_owned()));
         }
         // A node that is halted has no socket.
-        let may_halt = matches!(self.command, Command::Recover(_))
+        let may_halt = matches!(&self.command, Command::Recover(recover) if recover.may_halt())
             || matches!(&self.command, Command::Restore(restore) if restore.prefix.is_none());
         if may_halt && socket.is_some() {
             return Err(Failure::Usage("this command cannot use a socket: set --admin-endpoint".to_owned()));
@@ -237,6 +237,10 @@ pub enum Command {
         key: String,
     },
     /// Delete a range of keys
+    #[command(
+        after_help = "The tables and roles of SQL stay, also with --all, unless the range starts at one of their keys. \
+        To delete them all, run `kvctl --hex del-range --paged --prefix ff73716c2f`."
+    )]
     DelRange(DelRange),
     /// List keys in order
     Scan(Scan),
@@ -296,7 +300,8 @@ pub enum Command {
     /// Import an export into an empty cluster
     #[command(
         after_help = "All checksums are verified before the first write. An interrupted import cannot be \
-        resumed: delete what it wrote with `kvctl del-range --all --paged`, then import again. TTLs begin anew.\n\n\
+        resumed: delete what it wrote with `kvctl del-range --all --paged`, and any SQL tables with \
+        `kvctl --hex del-range --paged --prefix ff73716c2f`, then import again. TTLs begin anew.\n\n\
         With --etcd, only the etcd keyspace must be empty. It serves nothing until the import is complete, so repeat \
         one that was interrupted."
     )]
@@ -361,7 +366,7 @@ pub struct Get {
 #[derive(ClapArgs, Debug)]
 pub struct Freshness {
     /// Read the state at this timestamp
-    #[arg(long, conflicts_with = "stale")]
+    #[arg(long, conflicts_with = "stale", value_parser = crate::moment::timestamp)]
     pub at: Option<u64>,
     /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
     #[arg(long, value_parser = spelling::duration)]

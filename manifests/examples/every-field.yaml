@@ -106,25 +106,32 @@ spec:
       url: s3://backups/orders
       credentialsSecret: bucket # or machineCredentials: true, with a serviceAccountName
       keySecret: backup-keys
+      caSecret: company-authority # if the bucket's server has a certificate from a private authority
+    # Starts empty if the place has no backup of this cluster yet. With "at" or "layer", the backup must exist.
+    ifExists: true
     at: "2026-03-01T09:30:00Z"
     cluster: shop/orders
     layer: 5f0c2d9e41b7a8630c1e7f52d94ab836
     without: [9b1e64c07d2fa35881c4e0b7a6d3f529]
     clockAbove: "464612858265600000"
+    # Gives up a later cluster of this name. Set it only when the condition RestoreFailed asks for it.
+    discard: c41d7e0a92b35f68d07a1e4c59b8f326
 
   # If true, the operator does not change the cluster, and only updates the status.
   paused: false
 
   tls:
-    mode: Required # or Permissive, or "Off", which needs its quotes
-    # Optional: your own certificates for the client port, for example from cert-manager.
+    mode: Required # or Permissive, which also admits clients without TLS
     secrets:
+      # Optional: the cluster's authority, so that a rebuilt cluster has the same one.
+      authority: orders-own-authority
+      # Optional: your own certificates for the client port, for example from cert-manager.
       server: orders-server
       clientAuthority: company-authority
     certificateLifetime: 2160h
     authorityLifetime: 87600h
 
-  # Refuses every call that no KvAccess grants. Report only counts such calls, and Open allows everything.
+  # Refuses every call that no KvAccess grants. Report only counts such calls, and Open allows all keys.
   access: Enforced
 
   # Logs administrative calls.
@@ -133,9 +140,10 @@ spec:
   # Refuses tokens that were issued for longer. A token cannot be revoked.
   maxTokenLifetime: 2h
 
-  # Gateways that speak PostgreSQL's protocol. They need access to be set.
+  # Gateways that speak PostgreSQL's protocol.
   sql:
     replicas: 2
+    passwordSecret: orders-own-password
     resources:
       limits:
         memory: 1Gi

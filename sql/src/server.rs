@@ -129,6 +129,11 @@ impl Service {
         budget: Budget,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
+        if args.trust_postgres {
+            tracing::warn!(
+                "every user of this machine can log in as the superuser postgres, without a password"
+            );
+        }
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
         let store = Arc::new(ClusterStore::new(args.cluster().keep_cluster().connect().await?));
         let database = Database::new(store.clone(), rand::random());
@@ -163,6 +168,7 @@ impl Service {
             gateway,
             database,
             certificates,
+            trusts_postgres: args.trust_postgres,
             secret: args.secret()?,
             budget,
             registry,

@@ -16,6 +16,7 @@ use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
+use crate::throttle::{Extent, Throttle};
 use crate::witness::{Version, Witness};
 
 /// By default, most claims have expired after this time, so there is little point in releasing them later.
@@ -34,12 +35,18 @@ pub struct ClusterStore {
     client: Client,
     /// How many operations a write may have. Nodes only tell their limit when a write exceeds it.
     operations: AtomicUsize,
+    throttle: Throttle,
     pub witness: Witness,
 }
 
 impl ClusterStore {
     pub fn new(client: Client) -> Self {
-        Self { client, operations: Limits::default().operations.into(), witness: Witness::default() }
+        Self {
+            client,
+            operations: Limits::default().operations.into(),
+            throttle: Throttle::default(),
+            witness: Witness::default(),
+        }
     }
 
     /// Waits until the data or the whole cluster has been replaced.
@@ -68,7 +75,14 @@ impl ClusterStore {
     /// Reads the first page of a scan of `span`.
     async fn page(&self, scan: Scan, span: Span, reverse: bool, at: Option<u64>) -> Result<(Page, Moment)> {
         let scan = if reverse { scan.reverse() } else { scan };
-        let answer = self.reading(at).scan_entries(&scan).await.map_err(sql_error)?;
+        let client = self.reading(at);
+        let answer = self.throttle.read(
+            &span.start,
+            Extent::Page,
+            || client.scan_entries(&scan),
+            |page| page.entries.iter().map(|row| row.key.len() + row.value.len()).sum(),
+        );
+        let answer = answer.await.map_err(sql_error)?;
         self.witness.check()?;
         let rest = answer.resume.map(|resume| match reverse {
             true => Span { end: resume, ..span },
@@ -99,7 +113,14 @@ impl Store for ClusterStore {
         Box::pin(async move {
             let earlier = (at.is_none() && key == keys::VERSION).then(|| self.witness.latest());
             let is_birth = key == keys::BIRTH;
-            let answer = self.reading(at).get_entry(key).await.map_err(sql_error)?;
+            let client = self.reading(at);
+            let answer = self.throttle.read(
+                &key,
+                Extent::Key,
+                || client.get_entry(key.clone()),
+                |found| found.entry.as_ref().map_or(0, |entry| entry.value.len()),
+            );
+            let answer = answer.await.map_err(sql_error)?;
             let (value, written) = answer.entry.map(|found| (found.value, found.version)).unzip();
             if let Some(earlier) = earlier {
                 self.witness.saw(&earlier, Version { value: value.clone(), written });
@@ -130,7 +151,10 @@ impl Store for ClusterStore {
         Box::pin(async move { Ok(self.page(scan, span, false, None).await?.0) })
     }
 
-    fn send(&self, Write { conditions, changes, priority }: Write) -> BoxFuture<'_, Result<Outcome>> {
+    fn send(
+        &self,
+        Write { conditions, changes, priority, frees_space }: Write,
+    ) -> BoxFuture<'_, Result<Outcome>> {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
@@ -145,6 +169,7 @@ impl Store for ClusterStore {
             Some(value) => write.put(key, value),
             None => write.delete(key),
         });
+        let write = if frees_space { write.freeing_space() } else { write };
         Box::pin(async move {
             self.witness.check()?;
             match self.client.commit(priority.map(to_client), write).await {
@@ -254,7 +279,7 @@ fn sql_error(error: client::Error) -> Error {
              scans count too, if it writes anything."
         )),
         client::Error::DiskReserve { .. } => {
-            error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes.")
+            error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes, or free some with DROP, TRUNCATE or DELETE. If a DELETE is refused, delete fewer rows at a time.")
         }
         client::Error::Denied { .. } => error!(INSUFFICIENT_PRIVILEGE, "the cluster refuses kv-sql: {error}")
             .with_hint("Grant kv-sql the rights to read and write the keys with the prefix \\xffsql/."),

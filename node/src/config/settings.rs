@@ -20,6 +20,14 @@ pub struct Setting {
     pub kind: &'static str,
 }
 
+impl Setting {
+    /// Returns whether its flag may stand without a value.
+    #[must_use]
+    pub fn is_switch(&self) -> bool {
+        self.kind == bool::KIND
+    }
+}
+
 macro_rules! settings {
     ($($(#[doc = $about:literal])+ $name:ident: $kind:ty = $default:expr;)+) => {
         /// The configuration of a node.
@@ -67,6 +75,12 @@ macro_rules! settings {
 }
 
 impl Config {
+    /// Returns whether machines that are not trusted may reach a listener.
+    #[must_use]
+    pub fn exposes(&self, listener: SocketAddr) -> bool {
+        !self.allow_insecure && !listener.ip().to_canonical().is_loopback()
+    }
+
     /// Returns the folder with the files of a member, if there is one.
     #[must_use]
     pub fn tls_folder(&self) -> Option<PathBuf> {
@@ -83,9 +97,9 @@ fn loopback(port: u16) -> SocketAddr {
 settings! {
     /// Data folder of this node.
     data_dir: PathBuf = "kv-node-data".into();
-    /// Address to listen on for clients. Without TLS, use trusted networks only.
+    /// Address to listen on for clients.
     client_listen: SocketAddr = loopback(7400);
-    /// Address to listen on for other nodes and administrators. Without TLS, use trusted networks only.
+    /// Address to listen on for other nodes and administrators.
     peer_listen: SocketAddr = loopback(7401);
     /// Address to listen on for health checks and metrics, over HTTP.
     http_listen: SocketAddr = loopback(7402);
@@ -108,6 +122,9 @@ settings! {
     etcd_retention: Duration = Duration::from_secs(24 * 3_600);
     /// Interval between the progress notifications that etcd's watches can ask for. At least 100ms.
     etcd_progress_interval: Duration = Duration::from_secs(600);
+    /// How long a stopping node with `etcd_listen` goes on serving after it has reported that it is not ready, so that
+    /// load balancers can take it out. Default: 5s, or 0s if `etcd_listen` is a loopback address.
+    etcd_shutdown_delay: Option<Duration> = None;
 
     /// Folder with the certificate of this member, its key and the cluster's authority, from `kvctl certs --member`.
     /// Default: /etc/kvcluster/tls, if it exists.
@@ -122,6 +139,9 @@ settings! {
     /// Whether the cluster's policy decides about connections without TLS (permissive), or every port with a
     /// certificate refuses them (required).
     tls_mode: TlsMode = TlsMode::Permissive;
+    /// Lets a node without `tls_dir` listen beyond loopback. Anybody who reaches it can then read, change and
+    /// administer everything.
+    allow_insecure: bool = false;
 
     /// How linearizable reads are confirmed: by leases, which rely on monotonic clocks within the drift margin, or by
     /// a round of heartbeats.

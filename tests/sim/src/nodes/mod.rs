@@ -112,8 +112,15 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::AliveAfterExpiry,
     Canary::TimersSurviveSnapshot,
     Canary::ElectionRenews,
+    Canary::RestartRenews,
+    Canary::TimersAskedBeforeCatchUp,
+    Canary::TakesOutdatedTimer,
+    Canary::LeaderTakesTimer,
     Canary::ExpiryIgnoresLocks,
     Canary::BookmarksFillDisks,
+    Canary::OverdraftUnlimited,
+    Canary::OverdraftIgnoresLoss,
+    Canary::PartCannotFreeSpace,
     Canary::SpreadIgnoresRule,
     Canary::ReturnsAtOnce,
     Canary::OldGrantUsed,
@@ -131,6 +138,8 @@ const IN_SCENARIOS: &[Canary] = &[
     Canary::WatchWithoutLeader,
     Canary::ExpiryIgnoresRenewal,
     Canary::CancelsFutureWatch,
+    Canary::CatchesUpByLease,
+    Canary::EtcdReplyByLease,
 ];
 
 fn is_of_etcd(canary: Canary) -> bool {
