@@ -74,9 +74,6 @@ pub type Hold = Box<dyn Send + Sync>;
 const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 
-/// What the keys begin with that record the repair of the counters, which precedes the first new id.
-const REPAIRS: &[u8] = b"\xffsql/e";
-
 impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
@@ -85,9 +82,11 @@ impl dyn Store + '_ {
             // This always holds, and involves no further range.
             write.conditions.push(Condition::BarrierAtMost(u64::MAX));
         }
-        // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
-        write.frees_space |=
-            write.changes.iter().all(|(key, _)| key == keys::IDS || key.starts_with(REPAIRS));
+        // `TRUNCATE` needs new ids, which are drawn outside its transaction, and only after the repair of the counters.
+        write.frees_space |= write
+            .changes
+            .iter()
+            .all(|(key, _)| [keys::IDS, keys::REPAIR, keys::REPAIRED].contains(&&key[..]));
         self.send(write)
     }
 
@@ -142,7 +141,7 @@ pub struct Limits {
     /// How long the owner of a large commit or of a build may be silent before others take over.
     pub silence: Duration,
     /// How often in a row a gateway must be the only one to draw from a sequence before it reserves spare values.
-    pub solo_rounds: u32,
+    pub solo_draws: u32,
 }
 
 impl Default for Limits {
@@ -154,7 +153,7 @@ impl Default for Limits {
             request_bytes: 4 << 20,
             operations: 10_000,
             silence: Duration::from_secs(5),
-            solo_rounds: 128,
+            solo_draws: 128,
         }
     }
 }

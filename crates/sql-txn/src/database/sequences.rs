@@ -22,7 +22,7 @@ use super::{Database, Run, Series, encode_number, number_in};
 use crate::canary::{Canary, planted};
 use crate::{Condition, Outcome, Read, Span, Write, conflict, lock};
 
-/// The least and the most spare values that a gateway reserves. In between, it takes one for every four rounds in a row.
+/// The least and the most spare values that a gateway reserves. In between, it takes one for every four draws in a row.
 const SPARES: (i64, i64) = (32, 1024);
 /// Values that may go unused are at most one in this many of those that are left, so a short sequence loses none.
 const SHARE: i64 = 1024;
@@ -72,8 +72,8 @@ struct Request {
 #[derive(Default)]
 struct State {
     block: Option<Block>,
-    /// The number of rounds in a row that have found the key as this gateway had written it.
-    solo_rounds: i64,
+    /// The number of draws in a row whose rounds have found the key as this gateway had written it.
+    solo_draws: i64,
     is_in_use: bool,
 }
 
@@ -160,7 +160,8 @@ impl Database {
         for _ in 0..TRIES {
             let (read, version) = self.read_counter(source).await?;
             let last = state.position(&read)?;
-            state.solo_rounds = if state.block.is_some() { state.solo_rounds.saturating_add(1) } else { 0 };
+            state.solo_draws =
+                if state.block.is_some() { state.solo_draws.saturating_add(count as i64) } else { 0 };
             let with_latecomers = counter.next_batch().map_or(count, |(_, count)| count);
 
             // The read says nothing about the time at which later requests came.
@@ -194,8 +195,8 @@ impl Database {
     }
 
     fn spares_for(&self, state: &State) -> i64 {
-        let is_alone = state.solo_rounds >= i64::from(self.limits().solo_rounds);
-        if is_alone { (state.solo_rounds / 4).clamp(SPARES.0, SPARES.1) } else { 0 }
+        let is_alone = state.solo_draws >= i64::from(self.limits().solo_draws);
+        if is_alone { (state.solo_draws / 4).clamp(SPARES.0, SPARES.1) } else { 0 }
     }
 
     /// Moves a sequence forward at once, as `setval` does. Returns false, and does nothing, if that is no step forward.

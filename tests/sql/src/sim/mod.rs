@@ -157,7 +157,7 @@ impl Run {
             let state = &mut *self.cluster.state();
             state.limits.operations = state.random.random_range(6..12);
             state.limits.silence = SILENCE;
-            state.limits.solo_rounds = state.random.random_range(0..3);
+            state.limits.solo_draws = state.random.random_range(0..3);
             (state.has_faults, state.is_split) = (true, state.random.random());
             state.abandons_changes = workload::abandons_changes(self.seed);
         }

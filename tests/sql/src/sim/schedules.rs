@@ -210,7 +210,7 @@ fn spare_values_save_writes_and_are_returned() {
 #[test]
 fn setval_to_the_last_spare_value_discards_the_others() {
     with_two_gateways(async |cluster, mut a, mut b| {
-        cluster.state().limits.solo_rounds = 0;
+        cluster.state().limits.solo_draws = 0;
         rows(&mut a, "CREATE SEQUENCE s").await;
         assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["1"]);
         rows(&mut b, "SELECT setval('s', 33)").await;
@@ -221,7 +221,7 @@ fn setval_to_the_last_spare_value_discards_the_others() {
 #[test]
 fn sequence_goes_on_after_the_block_of_an_older_gateway() {
     with_two_gateways(async |cluster, mut a, _| {
-        cluster.state().limits.solo_rounds = 0;
+        cluster.state().limits.solo_draws = 0;
         rows(&mut a, "CREATE SEQUENCE s").await;
         let key = keys::sequence(rows(&mut a, "SELECT 's'::regclass::oid").await[0].parse().unwrap());
         assert_eq!(rows(&mut a, "SELECT nextval('s')").await, ["1"]);
