@@ -13,15 +13,17 @@ use sql_catalog::keys;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 use tokio::time::{sleep, timeout};
 
-/// How many bytes may be expected at once. A node with 256 MiB keeps 6 MiB of unread answers.
-const ROOM_BYTES: usize = 4 << 20;
+/// How many bytes may be expected at once. A node with 256 MiB keeps this many unread answers.
+const ROOM_BYTES: usize = 6 << 20;
+/// How many of them one index may take, so that one whose range is unavailable leaves room for the others.
+const INDEX_ROOM_BYTES: usize = 4 << 20;
 /// Answers up to this size need no room, in bytes.
 const SMALL_BYTES: usize = 1 << 10;
 /// The size that is expected of an index that has not been read yet, and at least of a read that was refused, in bytes.
 const CAUTIOUS_BYTES: usize = 64 << 10;
-/// How many sizes are remembered. Indexes share them by a hash.
-const SLOTS: usize = 4096;
-/// How long a read keeps its room. One that takes longer probably waits for a leader, and must not hold up the others.
+/// How many lanes there are. Indexes share them by a hash.
+const LANES: usize = 1024;
+/// How long a read keeps its room. One that takes longer probably waits for a leader, and must not hold up other ranges.
 const ROOM_TIME: Duration = Duration::from_secs(1);
 /// How long a read is repeated while the node is busy, and the pause between two tries.
 const BUSY_TIME: Duration = Duration::from_secs(15);
@@ -34,18 +36,37 @@ pub enum Extent {
     Page,
 }
 
-pub struct Throttle {
-    /// Moving averages of the sizes of answers, in bytes.
-    sizes: Vec<AtomicUsize>,
+/// The reads of one extent from one index.
+struct Lane {
+    /// The size that is expected of the next answer, in bytes.
+    size: AtomicUsize,
     /// Only the first read in line asks for room, so that the others learn from the answers that arrive meanwhile.
     line: Mutex<()>,
     room: Semaphore,
 }
 
+impl Lane {
+    fn new() -> Self {
+        Self { size: CAUTIOUS_BYTES.into(), line: Mutex::new(()), room: Semaphore::new(INDEX_ROOM_BYTES) }
+    }
+
+    /// Adapts the expected size to an answer. It rises at once and falls slowly, most slowly for a key that is absent,
+    /// which says little about the rows.
+    fn learn(&self, bytes: usize) {
+        let size = self.size.load(Relaxed);
+        let fall = if bytes == 0 { size / 256 } else { size / 16 };
+        self.size.store(bytes.max(size - fall), Relaxed);
+    }
+}
+
+pub struct Throttle {
+    lanes: Vec<Lane>,
+    room: Semaphore,
+}
+
 impl Default for Throttle {
     fn default() -> Self {
-        let sizes = (0..SLOTS).map(|_| CAUTIOUS_BYTES.into()).collect();
-        Self { sizes, line: Mutex::new(()), room: Semaphore::new(ROOM_BYTES) }
+        Self { lanes: (0..LANES).map(|_| Lane::new()).collect(), room: Semaphore::new(ROOM_BYTES) }
     }
 }
 
@@ -59,19 +80,16 @@ impl Throttle {
         size_of: fn(&T) -> usize,
     ) -> Result<T, client::Error> {
         // Signs of life and the catalog never wait for rows.
-        let size = keys::storage_prefix_of(key).map(|index| self.size(index, extent));
+        let lane = keys::storage_prefix_of(key).map(|index| self.lane(index, extent));
         let (mut least, mut refused) = (0, None);
         loop {
-            let expected = || size.map_or(0, |size| size.load(Relaxed).max(least));
-            let result = match expected() {
-                0..=SMALL_BYTES => read().await,
+            let result = match lane.filter(|lane| lane.size.load(Relaxed).max(least) > SMALL_BYTES) {
                 // The box keeps the future of small reads small.
-                _ => Box::pin(self.with_room(expected, read())).await,
+                Some(lane) => Box::pin(self.with_room(lane, least, read())).await,
+                None => read().await,
             };
-            match (&result, size) {
-                (Ok(answer), Some(size)) => {
-                    size.store((3 * size.load(Relaxed) + size_of(answer)) / 4, Relaxed)
-                }
+            match (&result, lane) {
+                (Ok(answer), Some(lane)) => lane.learn(size_of(answer)),
                 (Err(client::Error::Busy { .. }), _)
                     if refused.get_or_insert_with(Instant::now).elapsed() < BUSY_TIME =>
                 {
@@ -85,14 +103,15 @@ impl Throttle {
         }
     }
 
-    fn size(&self, index: &[u8], extent: Extent) -> &AtomicUsize {
+    fn lane(&self, index: &[u8], extent: Extent) -> &Lane {
         let mut hasher = DefaultHasher::new();
         (index, extent).hash(&mut hasher);
-        &self.sizes[hasher.finish() as usize % SLOTS]
+        &self.lanes[hasher.finish() as usize % LANES]
     }
 
-    async fn with_room<T>(&self, expected: impl Fn() -> usize, read: impl Future<Output = T>) -> T {
-        let (room, mut read) = (self.take_room(expected).await, pin!(read));
+    /// Runs a read once there is room for the expected size, or for `least` bytes if that is more.
+    async fn with_room<T>(&self, lane: &Lane, least: usize, read: impl Future<Output = T>) -> T {
+        let (room, mut read) = (self.take_room(lane, least).await, pin!(read));
         if let Ok(answer) = timeout(ROOM_TIME, &mut read).await {
             return answer;
         }
@@ -100,13 +119,45 @@ impl Throttle {
         read.await
     }
 
-    /// Returns `None` only if the semaphore is closed, which it never is.
-    async fn take_room(&self, expected: impl Fn() -> usize) -> Option<SemaphorePermit<'_>> {
-        let bytes = || expected().min(ROOM_BYTES) as u32;
-        if let Ok(room) = self.room.try_acquire_many(bytes()) {
-            return Some(room);
+    /// Returns `None` only if a semaphore is closed, which they never are.
+    async fn take_room<'a>(&'a self, lane: &'a Lane, least: usize) -> Option<[SemaphorePermit<'a>; 2]> {
+        let bytes = || lane.size.load(Relaxed).max(least).min(INDEX_ROOM_BYTES) as u32;
+        if let Ok(own) = lane.room.try_acquire_many(bytes())
+            && let Ok(shared) = self.room.try_acquire_many(bytes())
+        {
+            return Some([own, shared]);
         }
-        let _first = self.line.lock().await;
-        self.room.acquire_many(bytes()).await.ok()
+        let _first = lane.line.lock().await;
+        Some([lane.room.acquire_many(bytes()).await.ok()?, self.room.acquire_many(bytes()).await.ok()?])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::future::{pending, ready};
+
+    use futures_util::FutureExt;
+    use futures_util::future::join_all;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn wide_rows_that_do_not_arrive_leave_room_for_other_tables() {
+        let (throttle, sent) = (Throttle::default(), Cell::new(0));
+        let (stuck, other) = (keys::storage_prefix(1, 1), keys::storage_prefix(2, 2));
+        // Absent keys must not make it forget that the rows are wide.
+        for bytes in [1 << 20].into_iter().chain([0; 30]) {
+            throttle.read(&stuck, Extent::Key, || ready(Ok(bytes)), |bytes: &usize| *bytes).await.unwrap();
+        }
+        let never = || async {
+            sent.set(sent.get() + 1);
+            pending::<Result<usize, client::Error>>().await
+        };
+        let mut reads = pin!(join_all((0..20).map(|_| throttle.read(&stuck, Extent::Key, never, |_| 0))));
+        tokio::task::yield_now().await;
+        assert!(reads.as_mut().now_or_never().is_none());
+        assert_eq!(sent.get(), 4);
+        assert!(throttle.read(&other, Extent::Key, || ready(Ok(())), |()| 1).now_or_never().is_some());
     }
 }

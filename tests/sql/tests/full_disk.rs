@@ -37,10 +37,14 @@ async fn a_new_gateway_frees_space_on_a_full_disk() {
 
     let password = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&password, "secret").unwrap();
-    let gateway =
-        Gateway::start(&cluster, &["--admin-password-file", password.path().to_str().unwrap()]).await;
+    let gateway = Gateway::start(
+        &cluster,
+        &["--trust-postgres", "--admin-password-file", password.path().to_str().unwrap()],
+    )
+    .await;
     let mut connection = gateway.connect().await;
     assert_eq!(connection.rows("SELECT rolsuper FROM pg_roles WHERE rolname = 'admin'").await, ["t"]);
+    connection.rows("DROP ROLE admin").await;
     for statement in
         ["DROP TABLE a", "TRUNCATE b", "DELETE FROM c WHERE id = 1", "DELETE FROM c WHERE id > 3"]
     {
