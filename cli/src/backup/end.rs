@@ -15,27 +15,33 @@ pub struct End {
     /// Instead, end the bookmarks of the other places with this path: those on other servers, and those that are gone
     #[arg(long)]
     others: bool,
+    /// End the bookmarks of all places with this path
+    #[arg(long, conflicts_with = "others")]
+    all: bool,
 }
 
 impl End {
     pub async fn run(&self, access: &PlaceArgs, source: &Source) -> Result<(Object, String), Failure> {
         let about = source.about().await?;
-        // The place may be gone, or its credentials.
-        let (name, own) = match access.open(&self.place, false) {
-            Ok(storage) => (storage.name().to_owned(), bookmarks_of(&about, &storage).await.ok().flatten()),
-            Err(_) => (self.place.clone(), None),
-        };
+        let storage = access.open(&self.place, false);
+        let name = storage.as_ref().map_or(self.place.as_str(), |storage| storage.name()).to_owned();
+        let own = async { Ok::<_, Failure>(bookmarks_of(&about, &storage?).await?) };
         let named = bookmarks_named(&about, &name);
-        let ended = match own {
-            Some(own) if self.others => named.concat().into_iter().filter(|id| !own.contains(id)).collect(),
-            Some(own) => own,
-            None if self.others || named.len() < 2 => named.concat(),
-            None => {
-                return Err(Failure::Usage(format!(
-                    "several places with the path {name} have bookmarks, and no layers here tell which is meant. Run \
-                     this with --others where the place that stays can be read. Here, --others would end all of them"
-                )));
-            }
+        let unknown = || {
+            Failure::Usage(format!(
+                "no layers here tell which bookmarks with the path {name} are meant. Use --others where the place that \
+                 stays can be read, or end them all with --all"
+            ))
+        };
+        let ended: Vec<u64> = if self.all {
+            named.concat()
+        } else if self.others {
+            let own = own.await?.ok_or_else(unknown)?;
+            named.concat().into_iter().filter(|id| !own.contains(id)).collect()
+        } else {
+            // The place may be gone, or its credentials.
+            let only = (named.len() < 2).then(|| named.concat());
+            own.await.ok().flatten().or(only).ok_or_else(unknown)?
         };
         for id in &ended {
             source.remove_bookmark(*id).await?;

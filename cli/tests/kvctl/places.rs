@@ -21,7 +21,10 @@ async fn a_restored_cluster_needs_the_key_of_its_place_and_begins_with_a_base() 
     fs::write(key, "a".repeat(64)).and_then(|()| fs::write(wrong, "b".repeat(64))).unwrap();
     cautious(&cluster.nodes, &["backup", plain]).fails(2, "a new place needs a key");
     cautious(&cluster.nodes, &["backup", plain, "--unencrypted"]).success();
-    cautious(&cluster.nodes, &["backup", plain]).success();
+    // A folder that cannot be listed, even by root.
+    fs::create_dir(format!("{plain}/lost+found")).unwrap();
+    std::os::unix::fs::symlink(".", format!("{plain}/lost+found/loop")).unwrap();
+    cautious(&cluster.nodes, &["backup", plain, "--name", "kv"]).success();
     kvctl(&cluster.nodes, &["backup", place, "--key-file", key]).success();
 
     let new = Cluster::empty(1, Options::default()).await;
@@ -29,7 +32,7 @@ async fn a_restored_cluster_needs_the_key_of_its_place_and_begins_with_a_base() 
     kvctl(&new.nodes, &["backup", place]).fails(2, "is encrypted: set --key-file");
     kvctl(&new.nodes, &["backup", place, "--key-file", wrong]).fails(2, "not in the key file");
     assert_eq!(kvctl(&new.nodes, &["backup", place, "--key-file", key, "-o", "json"]).json("kind"), "base");
-    assert_eq!(cautious(&new.nodes, &["backup", plain, "-o", "json"]).json("kind"), "base");
+    assert_eq!(cautious(&new.nodes, &["backup", plain, "--name", "kv", "-o", "json"]).json("kind"), "base");
     kvctl(&new.nodes, &["backup", "prune", plain, "--keep-for", "1d"]).success();
     let restore = kvctl(&new.nodes, &["restore", plain, "--prefix", "a", "--as", "old/"]);
     assert!(restore.code == 0 && restore.errors.contains("If it was only a copy"), "{restore:?}");
@@ -102,6 +105,8 @@ async fn the_same_path_on_two_machines_has_two_bookmarks() {
         assert_eq!(on(machine, &["backup", place, "-o", "json"]).json("kind"), kind);
     }
     kvctl(nodes, &["backup", "end", place]).fails(2, "--others");
+    kvctl(nodes, &["backup", "end", place, "--others"]).fails(2, "cannot be used");
+    on("three", &["backup", "end", place, "--others"]).fails(2, "--all");
     for ended in [1, 0] {
         assert_eq!(
             on("two", &["backup", "end", place]).success(),

@@ -35,8 +35,8 @@ async fn any_moment_is_restored_into_any_number_of_nodes() {
     assert!(fill(&new.nodes, "a", "new").parse::<u64>().unwrap() > last.parse().unwrap());
 
     // The new cluster goes on in the same place.
-    kvctl(&new.nodes, &["backup", place]).success();
-    assert_eq!(restored(&[place]).await, contents(&new.nodes));
+    let id = kvctl(&new.nodes, &["backup", place, "-o", "json"]).summary()["cluster_id"].clone();
+    assert_eq!(restored(&[place, "--cluster", id.as_str().unwrap()]).await, contents(&new.nodes));
 }
 
 #[tokio::test]

@@ -28,6 +28,8 @@ pub struct Unreadable {
     pub flaw: Flaw,
     /// The same as a sentence, with the name of the object.
     pub why: String,
+    /// When it was last written to, in milliseconds since 1970. 0 if that is not known.
+    pub(crate) modified: u64,
     /// What it says, if its only flaw is that it is not encrypted. Anybody could have written that.
     pub(crate) plain: Option<Box<Layer>>,
 }
@@ -138,9 +140,14 @@ impl Catalog {
     }
 
     /// Records why a manifest cannot be used, or returns the error if it is not the fault of the object.
-    pub(crate) fn add_unreadable(&mut self, folder: Folder, error: Error) -> Result<(), Error> {
+    pub(crate) fn add_unreadable(
+        &mut self,
+        folder: Folder,
+        modified: u64,
+        error: Error,
+    ) -> Result<(), Error> {
         let Error::Object { flaw, .. } = error else { return Err(error) };
-        self.unreadable.push(Unreadable { folder, flaw, why: error.to_string(), plain: None });
+        self.unreadable.push(Unreadable { folder, flaw, why: error.to_string(), modified, plain: None });
         Ok(())
     }
 

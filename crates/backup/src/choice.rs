@@ -1,5 +1,6 @@
 //! Finds the layers that give the state at some time. Where that is ambiguous, it lists the choices and takes none.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use founding::time;
@@ -191,6 +192,13 @@ impl Catalog {
                 .is_none_or(|name| plain.as_ref().is_some_and(|of| of.cluster_name == *name))
                 || branches.iter().any(|of| of.head.cluster_id == folder.cluster_id)
         };
+        // The name of a cluster without a readable layer is not known. If it has begun since, it may be the successor.
+        let end = branches.iter().map(|branch| branch.head.wall_millis).max().unwrap_or(0);
+        let is_named = branches.iter().any(|of| Some(&of.head.cluster_name) == choice.cluster.as_ref());
+        let mut unknown = BTreeMap::<_, bool>::new();
+        for of in self.unreadable.iter().filter(|of| is_named && !lineage.knows(&of.folder.cluster_id)) {
+            *unknown.entry(&of.folder.cluster_id).or_insert(true) &= of.modified > end;
+        }
         // An older kvctl may have written plain layers in between the encrypted ones.
         let is_outdated = |plain: &Layer| {
             branches.iter().any(|Branch { head, .. }| {
@@ -201,12 +209,12 @@ impl Catalog {
         };
         let matters = |of: &&Unreadable| {
             (choice.at, &choice.layer) == (At::Latest, &None)
-                && is_chosen(of)
+                && (is_chosen(of) || unknown.get(&of.folder.cluster_id) == Some(&true))
                 && !of.plain.as_deref().is_some_and(is_outdated)
         };
         match self.unreadable.iter().find(matters) {
             Some(Unreadable { folder, why, .. }) => Err(Error::Unreadable(format!(
-                "{why}. It may be the newest layer: delete its folder, or restore with --at, --cluster or --without {}",
+                "{why}. It may be the newest layer: delete its folder, or restore with --at, an id for --cluster, or --without {}",
                 folder.layer
             ))),
             None => Ok(()),

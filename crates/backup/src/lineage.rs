@@ -9,8 +9,12 @@ use crate::canary::{Canary, planted};
 use crate::worker::MAX_CLOCK_SKEW;
 use crate::{Catalog, Layer};
 
-/// A source that has stored nothing for so long is taken to be gone, in milliseconds.
-const SILENCE: u64 = 7 * 86_400_000;
+/// In milliseconds.
+const DAY: u64 = 86_400_000;
+/// A source that has stored nothing for so long after a restore is taken to be gone.
+const SILENCE: u64 = 7 * DAY;
+/// The same for a source without a name, which nothing tells apart from its copy. It may take one backup a month.
+const UNNAMED_SILENCE: u64 = 35 * DAY;
 
 /// What the layers of one cluster say about it.
 #[derive(Clone, Copy, Default)]
@@ -40,17 +44,19 @@ impl<'a> Lineage<'a> {
         Self(lives)
     }
 
-    /// Returns the clusters that an origin leads back to, the latest first. Each comes with the time by which it had
-    /// stored its last layer, unless it lived on.
-    fn line(&self, mut next: Option<&'a Origin>) -> Vec<(&'a str, u64)> {
+    /// Returns whether a cluster has a layer that tells its name.
+    pub(crate) fn knows(&self, cluster_id: &str) -> bool {
+        self.0.contains_key(cluster_id)
+    }
+
+    /// Returns the clusters that an origin leads back to, the latest first. Each comes with the origin that names it.
+    fn line(&self, mut next: Option<&'a Origin>) -> Vec<(&'a str, &'a Origin)> {
         let mut line = Vec::new();
         // The limit ends a cycle, which only a forged manifest could make.
         for _ in 0..=self.0.len() {
             let Some(origin) = next.take() else { break };
-            // A recovery follows the last layer within moments, so the clocks matter there.
-            let skew = if origin.superseded.is_empty() { 0 } else { MAX_CLOCK_SKEW };
             for id in [&origin.cluster_id].into_iter().chain(origin.superseded.iter().rev()) {
-                line.push((id.as_str(), origin.wall_millis.saturating_add(skew)));
+                line.push((id.as_str(), origin));
                 if let Some(life) = self.0.get(id.as_str()) {
                     next = life.origin;
                     break;
@@ -70,28 +76,41 @@ impl<'a> Lineage<'a> {
         self.ancestors_by(self.0.get(cluster_id).and_then(|life| life.origin))
     }
 
+    /// Returns the ancestors of a cluster that have its name, the latest first.
+    pub(crate) fn named_alike(&self, cluster_id: &str) -> Vec<&'a str> {
+        let name = |id: &str| self.0.get(id).map(|life| life.name);
+        self.ancestors(cluster_id).into_iter().filter(|id| name(id) == name(cluster_id)).collect()
+    }
+
     /// Returns the ancestors whose place a cluster has taken, the latest first. They had its name, and have stored
-    /// nothing since.
-    pub(crate) fn replaced_by(&self, cluster_id: &str) -> Vec<&'a str> {
+    /// nothing since they were restored or recovered, which is at least `silence` before its newest layer.
+    fn ended(&self, cluster_id: &str, silence: u64) -> Vec<&'a str> {
         let Some(heir) = self.0.get(cluster_id) else { return Vec::new() };
         let line = self.line(heir.origin).into_iter();
-        let known = line.filter_map(|(id, ended)| Some((id, self.0.get(id)?, ended)));
-        let replaced = known.take_while(|(id, life, ended)| {
+        let known = line.filter_map(|(id, origin)| Some((id, self.0.get(id)?, origin)));
+        let ended = known.take_while(|(id, life, origin)| {
+            let is_recovery = !origin.superseded.is_empty();
+            // A recovery follows the last layer within moments, so the clocks matter there.
+            let skew = if is_recovery { MAX_CLOCK_SKEW } else { 0 };
+            let silence = if heir.name.is_empty() && !is_recovery { UNNAMED_SILENCE } else { silence };
             *id != cluster_id
                 && (life.name == heir.name || planted(Canary::CopyReplacesSource))
-                && (life.last <= *ended || planted(Canary::LivingSourceReplaced))
+                && (life.last <= origin.wall_millis.saturating_add(skew)
+                    || planted(Canary::LivingSourceReplaced))
+                && heir.last.saturating_sub(origin.wall_millis) >= silence
         });
-        replaced.map(|(id, ..)| id).collect()
+        ended.map(|(id, ..)| id).collect()
+    }
+
+    /// Returns the ancestors that a restore passes over in favour of this cluster.
+    pub(crate) fn replaced_by(&self, cluster_id: &str) -> Vec<&'a str> {
+        self.ended(cluster_id, 0)
     }
 
     /// Returns those of them whose layers now count as its own. Until a source has been silent for long, it may only be
     /// waiting for its next backup.
     pub(crate) fn former_ids(&self, cluster_id: &str) -> Vec<&'a str> {
-        let last = |id: &str| self.0.get(id).map_or(0, |life| life.last);
-        let is_gone = |id: &&str| {
-            last(id).saturating_add(SILENCE) <= last(cluster_id) || planted(Canary::SourcePrunedAtOnce)
-        };
-        self.replaced_by(cluster_id).into_iter().take_while(is_gone).collect()
+        self.ended(cluster_id, if planted(Canary::SourcePrunedAtOnce) { 0 } else { SILENCE })
     }
 
     /// Returns the cluster with this name that has stored a layer last.

@@ -83,8 +83,8 @@ impl Catalog {
         let failed: Vec<_> = loaded.buffer_unordered(AT_ONCE).filter_map(std::future::ready).collect().await;
         let lost: BTreeSet<_> = failed.iter().map(|(folder, _)| folder).collect();
         self.layers.retain(|layer| !lost.contains(&layer.folder()));
-        failed
-            .into_iter()
-            .try_for_each(|(folder, error)| error.map_or(Ok(()), |error| self.add_unreadable(folder, error)))
+        failed.into_iter().try_for_each(|(folder, error)| {
+            error.map_or(Ok(()), |error| self.add_unreadable(folder, 0, error))
+        })
     }
 }

@@ -19,6 +19,7 @@ use crate::bucket::Faults;
 use crate::keyspace::Keyspace;
 
 pub const CLUSTER_ID: &str = "0123456789abcdef0123456789abcdef";
+pub const NAME: &str = "production";
 const KEYS: u8 = 24;
 /// How long old versions stay without a bookmark, in milliseconds. One run takes less.
 const RETENTION: u64 = 600_000;
@@ -123,7 +124,7 @@ impl Model {
         (0..40).for_each(|_| state.pass(1));
         Self {
             id: CLUSTER_ID.to_owned(),
-            name: String::new(),
+            name: NAME.to_owned(),
             origin: None,
             state: state.into(),
             faults: faults.clone(),

@@ -8,9 +8,10 @@ use backup::storage::{KeyRing, Storage};
 use backup::worker::{Cluster, Options, Wanted, Worker};
 use backup::{At, Choice, Error, Time};
 use object_store::ObjectStoreExt;
+use proto::backup::v1::Verification;
 
 use crate::bucket::Bucket;
-use crate::cluster::{CLUSTER_ID, Model};
+use crate::cluster::{CLUSTER_ID, Model, NAME};
 use crate::places::{DAY, open, take};
 use crate::{Checked, ensure};
 
@@ -49,14 +50,14 @@ async fn go_on(cluster: &Model, storage: &Storage, days: u64, kept_days: u64) ->
 pub async fn check() -> Checked {
     check_keys().await?;
     check_drill("staging", false).await?;
-    check_drill("", true).await?;
+    check_drill(NAME, true).await?;
     check_former_ids().await
 }
 
 async fn check_keys() -> Checked {
     let (source, bucket, _) = open(1);
     take(&source, &with_keys(&bucket, "a"), Wanted::Changes).await?;
-    for cluster in [source.restored('1', ""), source.stranger('2', "other")] {
+    for cluster in [source.restored('1', NAME), source.stranger('2', "other")] {
         let before = bucket.paths("").await;
         for keys in ["", "b"] {
             let taken = take(&cluster, &with_keys(&bucket, keys), Wanted::Changes).await;
@@ -94,7 +95,9 @@ async fn check_former_ids() -> Checked {
     let (first, _, storage) = open(3);
     go_on(&first, &storage, 0, 9).await?;
     go_on(&first, &storage, 2, 9).await?;
-    let (second, layers) = (first.restored('1', ""), count(&storage, CLUSTER_ID).await);
+    // It has been silent for long already, as with monthly backups.
+    first.pass(10 * DAY);
+    let (second, layers) = (first.restored('1', NAME), count(&storage, CLUSTER_ID).await);
     go_on(&second, &storage, 0, 1).await?;
     go_on(&second, &storage, 2, 1).await?;
     ensure(count(&storage, CLUSTER_ID).await == layers, "a source that may live on was pruned")?;
@@ -120,7 +123,7 @@ async fn only_a_new_place_needs_the_choice_to_have_no_key() {
     assert!(run(&source).await.unwrap_err().to_string().contains("--unencrypted"));
     take(&source, &storage, Wanted::Changes).await.unwrap();
     run(&source).await.unwrap();
-    run(&source.restored('1', "")).await.unwrap();
+    run(&source.restored('1', NAME)).await.unwrap();
 }
 
 #[tokio::test]
@@ -128,10 +131,10 @@ async fn a_cluster_begins_beside_an_unrelated_one_with_its_name_only_on_request(
     let (source, _, storage) = open(5);
     take(&source, &storage, Wanted::Changes).await.unwrap();
     source.pass(1_000);
-    let (rebuilt, sibling) = (source.stranger('1', ""), source.restored('2', ""));
+    let (rebuilt, sibling) = (source.stranger('1', NAME), source.restored('2', NAME));
     assert!(take(&rebuilt, &storage, Wanted::Standalone).await.unwrap_err().contains(CLUSTER_ID));
     take(&source.stranger('3', "other"), &storage, Wanted::Changes).await.unwrap();
-    let options = Options { beside_others: true, ..Options::default() };
+    let options = Options { cluster_name: NAME.to_owned(), beside_others: true, ..Options::default() };
     Worker::new(&rebuilt, &storage, options, &|_| {}).run(Wanted::Changes).await.unwrap();
     for cluster in [&source, &rebuilt] {
         rebuilt.pass(1_000);
@@ -145,7 +148,7 @@ async fn a_cluster_begins_beside_an_unrelated_one_with_its_name_only_on_request(
 async fn mixed(keys: &str) -> (Model, Arc<Bucket>) {
     let ((source, bucket, _), (_, apart, _)) = (open(6), open(7));
     take(&source, &with_keys(&bucket, "a"), Wanted::Changes).await.unwrap();
-    let heir = source.restored('1', "");
+    let heir = source.restored('1', NAME);
     for _ in 0..2 {
         take(&heir, &with_keys(&apart, keys), Wanted::Changes).await.unwrap();
     }
@@ -179,4 +182,43 @@ async fn a_place_with_two_keys_goes_on_with_either() {
         take(&heir, &with_keys(&bucket, keys), Wanted::Changes).await.unwrap();
         assert_eq!(chosen(&with_keys(&bucket, "ab"), At::Latest, None).await.unwrap(), heir.id);
     }
+}
+
+#[tokio::test]
+async fn without_names_a_copy_takes_the_place_of_its_source_only_after_five_weeks() {
+    let (source, _, storage) = open(8);
+    let source = source.stranger('1', "");
+    go_on(&source, &storage, 0, 9).await.unwrap();
+    let copy = source.restored('2', "");
+    for _ in 0..3 {
+        go_on(&copy, &storage, 11, 1).await.unwrap();
+        assert!(matches!(chosen(&storage, At::Latest, None).await, Err(Error::NoChoice(_))));
+    }
+    go_on(&copy, &storage, 3, 1).await.unwrap();
+    assert_eq!(count(&storage, &source.id).await, 0);
+}
+
+#[tokio::test]
+async fn a_verified_base_under_a_former_id_stays_until_there_is_a_newer_one() {
+    let (source, _, storage) = open(9);
+    let heir = async |of: &Model| {
+        let base = take(of, &storage, Wanted::Base).await.unwrap();
+        storage.store_verification(&base, &Verification::default()).await.unwrap();
+        of.restored('1', NAME)
+    };
+    let second = heir(&source).await;
+    for _ in 0..2 {
+        go_on(&second, &storage, 8, 1).await.unwrap();
+    }
+    assert_eq!(count(&storage, CLUSTER_ID).await, 1);
+    heir(&second).await;
+    go_on(&second, &storage, 0, 1).await.unwrap();
+    assert_eq!(count(&storage, CLUSTER_ID).await, 0);
+}
+
+#[tokio::test]
+async fn a_name_does_not_lead_to_the_source_if_its_successor_cannot_be_read() {
+    let storage = with_keys(&mixed("b").await.1, "a");
+    assert!(matches!(chosen(&storage, At::Latest, Some(NAME)).await, Err(Error::Unreadable(_))));
+    chosen(&storage, At::Latest, Some(CLUSTER_ID)).await.unwrap();
 }

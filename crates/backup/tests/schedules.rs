@@ -7,7 +7,7 @@ use backup::storage::{Access, KeyRing, Storage};
 use backup::worker::{Cluster, Wanted, bookmarks_of};
 use backup::{At, Time};
 
-use crate::cluster::{CLUSTER_ID, Model};
+use crate::cluster::{CLUSTER_ID, Model, NAME};
 use crate::places::{DAY, open, restored, take};
 use crate::{Checked, ensure};
 
@@ -75,8 +75,9 @@ async fn a_retention_ends_when_it_is_lowered_or_forgotten_or_has_passed() {
 async fn a_schedule_counts_under_a_former_id_until_it_runs_again() {
     let (source, _, storage) = open(5);
     let first = run(&source, &storage, "long", days(30), 1).await.unwrap();
-    let heir = source.restored('1', "");
-    run(&heir, &storage, "short", days(1), 10).await.unwrap();
+    let heir = source.restored('1', NAME);
+    let first_of_heir = run(&heir, &storage, "short", days(1), 10).await.unwrap();
+    restored(&storage, first_of_heir, None).await.unwrap();
     restored(&storage, first, None).await.unwrap();
     run(&heir, &storage, "long", days(2), 1).await.unwrap();
     restored(&storage, first, None).await.unwrap_err();

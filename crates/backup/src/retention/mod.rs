@@ -67,14 +67,35 @@ async fn readable_catalog(storage: &Storage, cluster_id: &str) -> Result<Catalog
     }
 }
 
-/// Returns the id of the cluster whose layers are in `own`, and then its former ids, the latest first.
-async fn family(storage: &Storage, cluster_id: &str, own: &Catalog) -> Result<Vec<String>, Error> {
-    let mut family = vec![cluster_id.to_owned()];
-    if own.layers.iter().any(|layer| layer.origin.is_some()) {
-        let place = storage.catalog(None).await?;
-        family.extend(Lineage::of(&place).former_ids(cluster_id).into_iter().map(str::to_owned));
+/// The ids under which a cluster has stored something.
+struct Family {
+    /// Its own id, and those of its ancestors with the same name. The schedules of all of them count.
+    scheduled: Vec<String>,
+    /// The ids whose layers it prunes besides its own, the latest first.
+    former: Vec<String>,
+}
+
+impl Family {
+    /// `own` has the layers of the cluster.
+    async fn of(storage: &Storage, cluster_id: &str, own: &Catalog) -> Result<Self, Error> {
+        let has_origin = own.layers.iter().any(|layer| layer.origin.is_some());
+        let place = if has_origin { storage.catalog(None).await? } else { Catalog::default() };
+        let lineage = Lineage::of(&place);
+        let scheduled = [cluster_id].into_iter().chain(lineage.named_alike(cluster_id));
+        let former = lineage.former_ids(cluster_id).into_iter();
+        Ok(Self {
+            scheduled: scheduled.map(str::to_owned).collect(),
+            former: former.map(str::to_owned).collect(),
+        })
     }
-    Ok(family)
+}
+
+/// Returns a base of a cluster that leaves no use for any layer under its former ids.
+fn covering<'a>(own: &'a Catalog, former: &[(&String, Catalog)], window: Window) -> Option<&'a Layer> {
+    let is_verified =
+        |of: &Catalog| of.bases().any(|base| base.verification.is_some() && base.damage.is_none());
+    let keeps_verified = !is_verified(own) && former.iter().any(|(_, catalog)| is_verified(catalog));
+    own.bases().rfind(|base| base.wall_millis <= window.cutoff && base.damage.is_none() && !keeps_verified)
 }
 
 /// Returns the layers of a catalog that have expired, also after a second look.
@@ -107,10 +128,9 @@ pub async fn prune(
 ) -> Result<Pruned, Error> {
     storage.forget_daily(now);
     let own = readable_catalog(storage, cluster_id).await?;
-    let family = family(storage, cluster_id, &own).await?;
-    let family = Vec::from_iter(family.iter().map(String::as_str));
+    let family = Family::of(storage, cluster_id, &own).await?;
     let (present, asked) = (present(&own, now), keep_for.map_or(u64::MAX, millis));
-    let records = if keep_for.is_some() { storage.records(&family).await? } else { Vec::new() };
+    let records = if keep_for.is_some() { storage.records(&family.scheduled).await? } else { Vec::new() };
     let kept_for = longest(&records, present)
         .filter(|of| kept_millis(of) > asked && !planted(Canary::OtherScheduleIgnored));
     let window =
@@ -124,24 +144,30 @@ pub async fn prune(
         storage.delete_half_written(cluster_id, Time(present.saturating_sub(UNFINISHED))).await
     };
     delete(cluster_id, confirmed(storage, cluster_id, &own, window).await?).await?;
-    let covering = own.bases().rfind(|base| base.wall_millis <= window.cutoff && base.damage.is_none());
+    let mut former = Vec::new();
     // The oldest goes first, because only the layers of each cluster lead to the one before it.
-    for former_id in family[1..].iter().rev() {
-        let former = readable_catalog(storage, former_id).await?;
+    for id in family.former.iter().rev() {
+        former.push((id, readable_catalog(storage, id).await?));
+    }
+    let covering = covering(&own, &former, window);
+    for (id, catalog) in &former {
         let expired = match covering {
             Some(base) => {
                 // It takes the place of all of them, so it must not have rotted.
                 storage.manifest_of(base).await?;
-                let layers = former.plain_layers().chain(&former.layers);
-                layers.map(Layer::folder).chain(window.abandoned(&former)).collect()
+                let layers = catalog.plain_layers().chain(&catalog.layers);
+                layers.map(Layer::folder).chain(window.abandoned(catalog)).collect()
             }
-            None => confirmed(storage, former_id, &former, window).await?,
+            None => confirmed(storage, id, catalog, window).await?,
         };
-        delete(former_id, expired).await?;
+        delete(id, expired).await?;
     }
-    for record in records.iter().filter(|of| of.schedule.wall_millis.saturating_add(RENEWAL) < window.cutoff)
-    {
-        storage.delete_record(record).await?;
+    for record in &records {
+        let is_former = family.former.contains(&record.cluster_id);
+        let is_old = record.schedule.wall_millis.saturating_add(RENEWAL) < window.cutoff;
+        if is_former && covering.is_some() || is_old && (is_former || record.cluster_id == cluster_id) {
+            storage.delete_record(record).await?;
+        }
     }
     Ok(Pruned { deleted, kept_for: kept_for.cloned() })
 }

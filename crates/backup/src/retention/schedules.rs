@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proto::backup::v1::Schedule;
 
-use super::{HOUR, family, millis, readable_catalog};
+use super::{Family, HOUR, millis, readable_catalog};
 use crate::storage::{Record, Storage};
 use crate::{Error, Time};
 
@@ -48,7 +48,7 @@ pub async fn record_schedule(
     keep_for: Option<Duration>,
     now: Time,
 ) -> Result<(), Error> {
-    let (records, keep_for) = (storage.records(&[cluster_id]).await?, keep_for.map(millis));
+    let (records, keep_for) = (storage.records(&[cluster_id.to_owned()]).await?, keep_for.map(millis));
     let last = newest(&records).get(name).copied();
     let is_fresh = |last: &Schedule| keep_for.is_none() || now.0.saturating_sub(last.wall_millis) < RENEWAL;
     if last.is_some_and(|last| last.keep_for_millis == keep_for && is_fresh(last)) {
@@ -67,8 +67,8 @@ pub async fn forget_schedule(
     name: &str,
     now: Time,
 ) -> Result<(), Error> {
-    let family = family(storage, cluster_id, &readable_catalog(storage, cluster_id).await?).await?;
-    let records = storage.records(&Vec::from_iter(family.iter().map(String::as_str))).await?;
+    let family = Family::of(storage, cluster_id, &readable_catalog(storage, cluster_id).await?).await?;
+    let records = storage.records(&family.scheduled).await?;
     let known = newest(&records);
     let Some(last) = known.get(name) else {
         let names = Vec::from_iter(known.keys());

@@ -70,21 +70,9 @@ impl Storage {
     /// # Errors
     /// The storage does not answer. Manifests that cannot be used are listed in the catalog.
     pub async fn catalog(&self, cluster_id: Option<&str>) -> Result<Catalog, Error> {
-        let (root, mut listed) = (Path::from_iter(cluster_id), BTreeMap::<Folder, Listed>::new());
-        let mut objects = self.store.list(Some(&root));
-        while let Some(object) =
-            objects.try_next().await.map_err(|cause| self.failed("list", &root, cause))?
-        {
-            let Some((folder, name)) = locate(&object.location) else { continue };
-            let of = listed.entry(folder).or_default();
-            let version = Some(Version { size: object.size, e_tag: object.e_tag });
-            match name {
-                MANIFEST => of.manifest = version,
-                VERIFIED => of.verification = version,
-                _ if object.location.extension() == Some(ROWS) => of.files ^= fingerprint(name, object.size),
-                _ => {}
-            }
-            of.modified = of.modified.max(object.last_modified.timestamp_millis().try_into().unwrap_or(0));
+        let mut listed = BTreeMap::new();
+        for root in self.roots(cluster_id).await? {
+            self.list_layers(&root, &mut listed).await?;
         }
         let read = |(folder, listed): (Folder, Listed)| async move {
             let layer = self.layer(&folder, &listed).await;
@@ -99,7 +87,7 @@ impl Storage {
                     complete.insert(folder, listed);
                 }
                 Ok(None) => catalog.unfinished.push((folder, listed.modified)),
-                Err(error) => catalog.add_unreadable(folder, error)?,
+                Err(error) => catalog.add_unreadable(folder, listed.modified, error)?,
             }
         }
         self.read_plain(&mut catalog).await?;
@@ -113,6 +101,35 @@ impl Storage {
         remembered.retain(|folder, _| cluster_id.is_some_and(|listed| folder.cluster_id != listed));
         remembered.extend(known);
         Ok(catalog)
+    }
+
+    /// Returns the folders to list. On a disk, others may not be readable, such as `lost+found`.
+    async fn roots(&self, cluster_id: Option<&str>) -> Result<Vec<Path>, Error> {
+        let root = Path::from_iter(cluster_id);
+        if cluster_id.is_some() || self.directory.is_none() {
+            return Ok(vec![root]);
+        }
+        let top =
+            self.store.list_with_delimiter(None).await.map_err(|cause| self.failed("list", &root, cause))?;
+        Ok(top.common_prefixes.into_iter().filter(|folder| is_id(folder.as_ref())).collect())
+    }
+
+    /// Adds what a listing shows of the layers in a folder.
+    async fn list_layers(&self, root: &Path, listed: &mut BTreeMap<Folder, Listed>) -> Result<(), Error> {
+        let mut objects = self.store.list(Some(root));
+        while let Some(object) = objects.try_next().await.map_err(|cause| self.failed("list", root, cause))? {
+            let Some((folder, name)) = locate(&object.location) else { continue };
+            let of = listed.entry(folder).or_default();
+            let version = Some(Version { size: object.size, e_tag: object.e_tag });
+            match name {
+                MANIFEST => of.manifest = version,
+                VERIFIED => of.verification = version,
+                _ if object.location.extension() == Some(ROWS) => of.files ^= fingerprint(name, object.size),
+                _ => {}
+            }
+            of.modified = of.modified.max(object.last_modified.timestamp_millis().try_into().unwrap_or(0));
+        }
+        Ok(())
     }
 
     /// Finds out of which cluster and time the layers are that only lack encryption.

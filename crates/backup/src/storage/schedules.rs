@@ -13,6 +13,7 @@ const SCHEDULES: &str = "schedules";
 /// A stored record. None is ever replaced, because a bucket may forbid that.
 pub(crate) struct Record {
     pub(crate) schedule: Schedule,
+    pub(crate) cluster_id: String,
     path: Path,
 }
 
@@ -22,26 +23,34 @@ impl Storage {
     }
 
     /// Returns the records of some clusters, oldest first.
-    pub(crate) async fn records(&self, cluster_ids: &[&str]) -> Result<Vec<Record>, Error> {
+    pub(crate) async fn records(&self, cluster_ids: &[String]) -> Result<Vec<Record>, Error> {
         let mut objects = Vec::new();
         for cluster_id in cluster_ids {
-            objects.extend(self.list(&Path::from_iter([*cluster_id, SCHEDULES])).await?);
+            let listed = self.list(&Path::from_iter([cluster_id.as_str(), SCHEDULES])).await?;
+            objects.extend(listed.into_iter().map(|object| (cluster_id.clone(), object.location)));
         }
-        let read = stream::iter(objects).map(async |object| match self.get_message(&object.location).await {
-            Ok(schedule) => Ok(Some(Record { schedule, path: object.location })),
-            // While layers with another key are left, these keep anything from being pruned.
-            Err(Error::Object {
-                flaw: Flaw::Missing | Flaw::Foreign | Flaw::WrongKey | Flaw::NotEncrypted, ..
-            }) => Ok(None),
-            Err(error @ Error::Object { .. }) => Err(Error::Unreadable(format!(
-                "nothing was pruned: {error}. Delete it, and run each schedule once, which records its retention anew"
-            ))),
-            Err(error) => Err(error),
-        });
+        let read = stream::iter(objects).map(|(cluster_id, path)| self.record(cluster_id, path));
         let records: Vec<_> = read.buffer_unordered(AT_ONCE).try_collect().await?;
         let mut records = Vec::from_iter(records.into_iter().flatten());
         records.sort_by_key(|record| record.schedule.wall_millis);
         Ok(records)
+    }
+
+    async fn record(&self, cluster_id: String, path: Path) -> Result<Option<Record>, Error> {
+        let read = self.get_message(&path).await;
+        match read {
+            Ok(schedule) => Ok(Some(Record { schedule, cluster_id, path })),
+            // While layers with another key are left, these keep anything from being pruned.
+            Err(Error::Object {
+                flaw: Flaw::Missing | Flaw::Foreign | Flaw::WrongKey | Flaw::NotEncrypted,
+                ..
+            }) => Ok(None),
+            Err(error @ Error::Object { .. }) => Err(Error::Unreadable(format!(
+                "nothing was pruned: {error}. Delete it, and run each schedule once, which records its \
+                 retention anew"
+            ))),
+            Err(error) => Err(error),
+        }
     }
 
     pub(crate) async fn delete_record(&self, record: &Record) -> Result<(), Error> {
