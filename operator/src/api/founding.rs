@@ -66,8 +66,17 @@ impl RestoreFrom {
     /// Whether the cluster starts empty if the place has no backup of it.
     #[must_use]
     pub fn may_find_nothing(&self) -> bool {
-        let is_latest = self.at.as_ref().is_none_or(|at| at.trim().eq_ignore_ascii_case("latest"));
-        self.if_exists && is_latest && self.layer.is_none()
+        self.if_exists && self.is_latest()
+    }
+
+    /// Whether it asks for the latest state of the cluster with this name, or of the whole place.
+    #[must_use]
+    pub fn is_latest_of(&self, name: &str) -> bool {
+        self.is_latest() && self.cluster.as_ref().is_none_or(|cluster| cluster == name)
+    }
+
+    fn is_latest(&self) -> bool {
+        self.layer.is_none() && self.at.as_ref().is_none_or(|at| at.trim().eq_ignore_ascii_case("latest"))
     }
 }
 

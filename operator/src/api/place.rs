@@ -49,3 +49,11 @@ pub struct Place {
     #[schemars(length(min = 1, max = 253))]
     pub ca_secret: Option<String>,
 }
+
+impl Place {
+    /// Whether both have the same URL, apart from slashes at its end.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.url.trim_end_matches('/') == other.url.trim_end_matches('/')
+    }
+}

@@ -39,9 +39,10 @@ fn max_trial_age(schedule: &KvBackupSchedule) -> i64 {
 /// Returns the schedule whose `keepFor` counts. The schedules of one cluster share the layers in a place, so that is the
 /// one that keeps them longest.
 pub(super) fn keeper<'a>(own: &'a KvBackupSchedule, all: &'a [KvBackupSchedule]) -> &'a KvBackupSchedule {
-    let target = |of: &'a KvBackupSchedule| (&of.spec.cluster, of.spec.place.url.trim_end_matches('/'));
+    let shares =
+        |of: &KvBackupSchedule| of.spec.cluster == own.spec.cluster && of.spec.place.is_same(&own.spec.place);
     let keeps = |of: &KvBackupSchedule| seconds(of.spec.keep_for.as_ref()).unwrap_or(i64::MAX);
-    let others = all.iter().filter(|other| other.uid() != own.uid() && target(other) == target(own));
+    let others = all.iter().filter(|other| other.uid() != own.uid() && shares(other));
     others.chain([own]).max_by_key(|of| keeps(of)).unwrap_or(own)
 }
 

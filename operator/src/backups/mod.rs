@@ -126,8 +126,8 @@ fn decision(why: &str, id: &str) -> Option<State> {
     let message = format!(
         "nothing is backed up, because the place has backups of an earlier cluster of this name, and this cluster was \
          not restored from the latest of them. To get that data back, delete this KvCluster and its volume claims, and \
-         create it with spec.restoreFrom. To keep this cluster instead, choose another place, or set \
-         spec.besideOthers to \"{id}\""
+         create it with spec.restoreFrom. To keep this cluster instead, choose another place for backups and \
+         restores, or set spec.besideOthers to \"{id}\""
     );
     (why.contains(BESIDE_OTHERS) && !why.contains(OLD_IMAGE)).then_some(State(DECISION_NEEDED, message))
 }
@@ -135,7 +135,7 @@ fn decision(why: &str, id: &str) -> Option<State> {
 /// Whether the user has chosen to keep this cluster although the place has a later or unrelated one of its name.
 fn may_begin_beside(cluster: &KvCluster, place: &Place, chosen: Option<&str>) -> bool {
     let is_restored = status::recorded(cluster).founding.restored.is_some();
-    let from = cluster.spec.restore_from.as_ref().filter(|from| is_restored && from.place.url == place.url);
+    let from = cluster.spec.restore_from.as_ref().filter(|from| is_restored && from.place.is_same(place));
     // Both choices name a cluster, so that they do not count for the next one if they stay in a manifest.
     chosen.is_some_and(|chosen| id_of(cluster).as_deref() == Some(chosen))
         || from.is_some_and(|from| from.discard.is_some())
@@ -157,7 +157,6 @@ fn take(
         format!("--admin-endpoint={}:{PEER_PORT}", names::peers_host(cluster)),
     ];
     arguments.extend(rate.map(|rate| format!("--bytes-per-second={rate}")));
-    arguments.extend(place.unencrypted.then(|| "--unencrypted".to_owned()));
     arguments.extend(may_begin_beside(cluster, place, beside_others).then(|| BESIDE_OTHERS.to_owned()));
     arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
     arguments

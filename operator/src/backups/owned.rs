@@ -151,16 +151,16 @@ fn has_begun(pod: &Pod) -> bool {
     matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Running" | "Succeeded"))
 }
 
-/// Returns the Job of a run that must not wait for its time: the first backup of a cluster, or a run that has failed
-/// with settings that have changed since.
+/// Returns the Job of a run that must not wait for its time: the first backup of a cluster, or the first with new
+/// settings, which may lead to another server. A run that has failed is also repeated when its settings change.
 fn extra_job(runs: Runs<'_>, started: &Started, status: &KvBackupScheduleStatus) -> Option<Job> {
     let is_due = |run: &Run| {
         let last = status.last_runs.iter().find(|last| last.run == run.label());
         // The changes of a cluster without a backup are a base. So is what the log takes first.
-        let is_first = *run == Run::Changes && status.newest.is_none();
+        let is_unproven = *run == Run::Changes && (status.newest.is_none() || last.is_some());
         let waits = |other: Run| other == *run || matches!(other, Run::Base | Run::Changes);
         run.times(runs.schedule).is_some()
-            && (is_first || last.is_some_and(|last| last.failure.is_some()))
+            && (is_unproven || last.is_some_and(|last| last.failure.is_some()))
             && last.is_none_or(|last| last.inputs != runs.inputs(*run))
             && !started.unfinished().any(|(_, mark)| waits(mark.run))
     };

@@ -9,14 +9,16 @@ use super::cron::longest_pause;
 use super::owned::Owned;
 use super::runs::{Run, Runs};
 use super::{BETWEEN_PASSES, DECISION_NEEDED, State, ages, cluster, decision, findings, id_of, write_status};
-use crate::api::{KvBackupSchedule, KvBackupScheduleStatus};
+use crate::api::{KvBackupSchedule, KvBackupScheduleStatus, KvCluster};
 use crate::controller::Context;
 use crate::error::Error;
 use crate::metrics::ClusterKey;
+use crate::workers::backup_name;
 
 const RUNNING: &str = "Running";
 const PRUNE_FAILS: &str = "PruneFails";
 const FAILING: &str = "RunFails";
+const RESTORES_ELSEWHERE: &str = "RestoresElsewhere";
 const OVERDUE: &str = "BackupOld";
 /// The log stores a layer every 10 s. If a listing finds none of this age, the log is stuck.
 const LOG_LAG_SECONDS: i64 = 180;
@@ -60,11 +62,12 @@ pub async fn pass_at(schedule: &KvBackupSchedule, context: &Context, now: Timest
         (_, Some(why), _) => State("Blocked", why),
         (.., Err(waiting)) => waiting,
         _ if schedule.spec.suspend => State("Suspended", "spec.suspend is set".to_owned()),
-        _ => failing(schedule, &status, log_failure)
+        (.., Ok(cluster)) => failing(schedule, &status, log_failure)
+            .or_else(|| restores_elsewhere(&cluster, &all))
             .or_else(|| lacking(schedule, &status, now))
             .unwrap_or_else(|| running(schedule, &status, keeper)),
     };
-    let is_news = [FAILING, DECISION_NEEDED, OVERDUE, PRUNE_FAILS].contains(&state.0)
+    let is_news = [FAILING, DECISION_NEEDED, OVERDUE, PRUNE_FAILS, RESTORES_ELSEWHERE].contains(&state.0)
         && before.conditions.iter().all(|ready| ready.reason != state.0);
     let (is_ready, warning) = ([RUNNING, PRUNE_FAILS].contains(&state.0), is_news.then(|| state.1.clone()));
     status.conditions = state.conditions(is_ready, schedule, &before.conditions);
@@ -139,6 +142,21 @@ fn lacking(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, now: Ti
     } else {
         None
     }
+}
+
+/// Returns the state if the cluster would look for its backups in a place that none of its schedules writes to. After a
+/// disaster, it would start empty or with old data.
+fn restores_elsewhere(cluster: &KvCluster, all: &[KvBackupSchedule]) -> Option<State> {
+    let from = cluster.spec.restore_from.as_ref()?;
+    let writes_there =
+        |of: &KvBackupSchedule| of.spec.cluster == cluster.name_any() && of.spec.place.is_same(&from.place);
+    let why = format!(
+        "after a disaster, the cluster would look for its backups in {}, which no schedule writes to: use the same \
+         place in the schedule and in spec.restoreFrom of the KvCluster",
+        from.place.url
+    );
+    (from.if_exists && from.is_latest_of(&backup_name(cluster)) && !all.iter().any(writes_there))
+        .then_some(State(RESTORES_ELSEWHERE, why))
 }
 
 fn running(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, keeper: &KvBackupSchedule) -> State {

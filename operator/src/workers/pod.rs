@@ -93,6 +93,7 @@ impl Worker<'_> {
             arguments.push(format!("--key-file={KEY_FOLDER}/{KEYS}"));
         }
         let mut variables = Vec::from_iter(self.variables.iter().map(|(name, value)| variable(name, value)));
+        variables.extend(place.unencrypted.then(|| variable("KVCTL_UNENCRYPTED", "true")));
         if let Some(name) = &place.ca_secret {
             volumes.push(("authority", AUTHORITY_FOLDER, entry(name, files::AUTHORITIES)));
             variables.push(variable("SSL_CERT_FILE", &format!("{AUTHORITY_FOLDER}/{}", files::AUTHORITIES)));

@@ -59,8 +59,8 @@ fn probe_arguments(from: &RestoreFrom, name: &str) -> Vec<String> {
 fn restore_arguments(from: &RestoreFrom, name: &str) -> Vec<String> {
     let RestoreFrom { place, if_exists, at, cluster, layer, without, clock_above, discard } = from;
     let cluster = &cluster.clone().or_else(|| if_exists.then(|| name.to_owned()));
-    // Only a choice can be a stale one. The latest state of the whole place leaves out nothing.
-    let name = &[at, cluster, layer, discard].into_iter().any(Option::is_some).then(|| name.to_owned());
+    // The latest state leaves out no later cluster, and so also works with an image that lacks this check.
+    let name = &(!from.is_latest_of(name) || discard.is_some()).then(|| name.to_owned());
     let options = [
         ("at", at),
         ("cluster", cluster),

@@ -193,14 +193,38 @@ async fn a_restore_that_has_discarded_a_cluster_needs_no_second_choice() {
 }
 
 #[tokio::test]
+async fn a_schedule_is_not_ready_if_a_restore_would_look_elsewhere() {
+    let (world, _) = backed_up(json!({ "bases": "@weekly" })).await;
+    for (url, reason) in [("s3://backups/vk", "RestoresElsewhere"), (URL, "Running")] {
+        let cluster = cluster(json!({ "restoreFrom": { "place": { "url": url }, "ifExists": true } }));
+        assert_eq!(ready(&pass(&world, &context(&world, Some(cluster))).await).1, reason);
+    }
+}
+
+#[tokio::test]
+async fn new_credentials_are_tried_at_once() {
+    let (world, context) = backed_up(json!({ "bases": "@weekly" })).await;
+    let mut pod = ended("changes", 10, 0, &summary(&[(1, 10)]));
+    pod["metadata"]["annotations"] =
+        job_spec(&world, "changes")["template"]["metadata"]["annotations"].take();
+    world.api.put(&format!("{PODS}/p"), &pod);
+    pass(&world, &context).await;
+    assert!(jobs(&world).is_empty());
+    edit(&world, SCHEDULE, |schedule| schedule["spec"]["place"]["credentialsSecret"] = json!("other-server"));
+    pass(&world, &context).await;
+    assert_eq!(jobs(&world), ["s-changes"]);
+}
+
+#[tokio::test]
 async fn only_a_place_that_says_so_begins_without_a_key() {
     let (world, context) = backed_up(json!({ "bases": "@weekly" })).await;
-    assert!(!arguments(&world, "base").contains("--unencrypted"));
+    let is_allowed = || job_spec(&world, "base").to_string().contains("KVCTL_UNENCRYPTED");
+    assert!(!is_allowed());
     world.api.put(&format!("{PODS}/p"), &ended("base", 9, 2, "kvctl: set --key-file or --unencrypted"));
     assert!(message(&pass(&world, &context).await).ends_with("set place.keySecret or place.unencrypted"));
     edit(&world, SCHEDULE, |schedule| schedule["spec"]["place"]["unencrypted"] = json!(true));
     pass(&world, &context).await;
-    assert!(arguments(&world, "base").contains("--unencrypted"));
+    assert!(is_allowed());
 }
 
 #[tokio::test]
