@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use sql_catalog::keys;
 use sql_types::Result;
 
 use crate::canary::{Canary, planted};
@@ -74,9 +73,6 @@ pub type Hold = Box<dyn Send + Sync>;
 const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 
-/// What the keys begin with that record the repair of the counters, which precedes the first new id.
-const REPAIRS: &[u8] = b"\xffsql/e";
-
 impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
@@ -85,9 +81,6 @@ impl dyn Store + '_ {
             // This always holds, and involves no further range.
             write.conditions.push(Condition::BarrierAtMost(u64::MAX));
         }
-        // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
-        write.frees_space |=
-            write.changes.iter().all(|(key, _)| key == keys::IDS || key.starts_with(REPAIRS));
         self.send(write)
     }
 

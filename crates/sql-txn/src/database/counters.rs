@@ -78,10 +78,10 @@ impl Database {
             let is_same = Condition::Is(key.clone(), read.value);
             let conditions = Vec::from_iter((!planted(Canary::BlockIsTakenBlindly)).then_some(is_same));
             let changes = vec![(key.clone(), Some(encode_number(run.last())))];
+            // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
+            let write = Write { conditions, changes, priority: None, frees_space: key == keys::IDS };
             // An unknown outcome wastes a block at worst.
-            if let Outcome::Applied(_) =
-                self.store().write(Write { conditions, changes, ..Write::default() }).await?
-            {
+            if let Outcome::Applied(_) = self.store().write(write).await? {
                 *block = Block { unused: run.first + count..run.last() + 1, size };
                 return Ok(Some(run.first));
             }

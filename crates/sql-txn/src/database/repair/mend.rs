@@ -80,7 +80,7 @@ impl Database {
             let conditions = vec![Condition::Unchanged(Span::key(key.clone()), read.moment.timestamp)];
             let changes = vec![(key.clone(), last.map(encode_number))];
             // The next try sees what has become of it.
-            self.store().write(Write { conditions, changes, ..Write::default() }).await?;
+            self.store().write(Write::freeing_space(conditions, changes)).await?;
         }
         Err(conflict())
     }
@@ -112,9 +112,7 @@ impl Database {
             let job = |&(table, storage): &(Oid, Oid)| {
                 (keys::job(&keys::storage_prefix(table, storage)), Some(Bytes::new()))
             };
-            self.store()
-                .commit(Write { changes: orphans.iter().map(job).collect(), ..Write::default() })
-                .await?;
+            self.store().commit(Write::freeing_space(Vec::new(), orphans.iter().map(job).collect())).await?;
         }
         Ok(())
     }

@@ -88,8 +88,8 @@ impl Database {
                     (Condition::Unchanged(Span::key(keys::REPAIR.into()), begun.moment.timestamp), changes)
                 }
             };
-            // The next try sees what has become of it.
-            store.write(Write { conditions: vec![condition], changes, ..Write::default() }).await?;
+            // `TRUNCATE` needs new ids, also on a full disk. The next try sees what has become of this write.
+            store.write(Write::freeing_space(vec![condition], changes)).await?;
         }
         Err(conflict())
     }
