@@ -371,6 +371,14 @@ impl KvCluster {
         let security = self.status.as_ref().and_then(|status| status.security.as_ref());
         security.is_some_and(|security| security.members_use_tls)
     }
+
+    /// Whether a member runs a version before 0.3.0. Upgrading only the operator changes nothing for its clients.
+    #[must_use]
+    pub fn runs_earlier_version(&self) -> bool {
+        let members = self.status.iter().flat_map(|status| &status.members);
+        let mut versions = members.filter_map(|member| member.version.as_deref());
+        versions.any(|version| version.starts_with("0.1.") || version.starts_with("0.2."))
+    }
 }
 
 impl KvClusterSpec {

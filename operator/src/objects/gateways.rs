@@ -116,7 +116,9 @@ fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSp
         label_selector: Some(labels::selector(pod_labels(cluster))),
         ..TopologySpreadConstraint::default()
     });
-    let mut all_labels = cluster.spec.pod_labels.clone();
+    // A restart would make gateways of earlier versions undo `ALTER ROLE admin PASSWORD`.
+    let mut all_labels =
+        if cluster.runs_earlier_version() { BTreeMap::new() } else { cluster.spec.pod_labels.clone() };
     all_labels.extend(pod_labels(cluster));
     PodTemplateSpec {
         metadata: Some(ObjectMeta { labels: Some(all_labels), ..ObjectMeta::default() }),

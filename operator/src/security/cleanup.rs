@@ -18,8 +18,13 @@ use crate::objects::{labels, names};
 /// # Errors
 /// Fails if the lease is not held, or if the API server refuses or cannot be reached.
 pub async fn run(kube: &Kube, cluster: &ClusterKey) -> Result<(), Error> {
-    let name = names::keyring(&cluster.namespace, &cluster.name);
-    let Some(found) = secret::read(kube, kube.home(), &name).await? else { return Ok(()) };
+    let authority = names::keyring(&cluster.namespace, &cluster.name);
+    delete(kube, cluster, kube.home(), &authority).await?;
+    delete(kube, cluster, &cluster.namespace, &names::gateways_of(&cluster.name)).await
+}
+
+async fn delete(kube: &Kube, cluster: &ClusterKey, namespace: &str, name: &str) -> Result<(), Error> {
+    let Some(found) = secret::read(kube, namespace, name).await? else { return Ok(()) };
     let Some(id) = found.labels().get(labels::CLUSTER_ID) else { return Ok(()) };
     let clusters: Api<Written> = Api::namespaced(kube.client(), &cluster.namespace);
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(kube.client(), &cluster.namespace);
@@ -29,14 +34,10 @@ pub async fn run(kube: &Kube, cluster: &ClusterKey) -> Result<(), Error> {
     {
         return Ok(());
     }
-    let superuser = secret::read(kube, &cluster.namespace, &names::gateways_of(&cluster.name)).await?;
-    let superuser = superuser.filter(|found| found.labels().get(labels::CLUSTER_ID) == Some(id));
-    for secret in superuser.iter().chain([&found]) {
-        let unchanged = Preconditions { uid: secret.uid(), resource_version: secret.resource_version() };
-        let (name, parameters) = (secret.name_any(), DeleteParams::default().preconditions(unchanged));
-        let secrets: Api<Secret> = Api::namespaced(kube.client(), &secret.namespace().unwrap_or_default());
-        kube.change("delete Secret", secrets.delete(&name, &parameters)).await?;
-    }
-    tracing::info!(%cluster, "deleted the Secrets of a cluster that is gone");
+    let unchanged = Preconditions { uid: found.uid(), resource_version: found.resource_version() };
+    let secrets: Api<Secret> = Api::namespaced(kube.client(), namespace);
+    kube.change("delete Secret", secrets.delete(name, &DeleteParams::default().preconditions(unchanged)))
+        .await?;
+    tracing::info!(%cluster, name, "deleted a Secret of a cluster that is gone");
     Ok(())
 }

@@ -12,9 +12,12 @@ use serde_json::json;
 
 use super::keyring;
 use super::secret::{self, Entries};
+use crate::objects::labels::TRUE;
 
 /// The entry that names the Secret from which the authorities came.
 const SOURCE: &str = "client-ca-source";
+/// The entry that exists if the spec names that Secret for clients. Version 0.2.0 also took that of the server.
+const IS_NAMED: &str = "client-ca-named";
 /// The entry that lists the former authorities, as JSON.
 const FORMER: &str = "client-ca-former";
 /// Former authorities may take this much of a file, so that the Secret stays small enough.
@@ -25,6 +28,8 @@ const MOST_FORMER_BYTES: usize = 64 << 10;
 pub(super) struct ClientAuthorities {
     /// The name of the user's Secret.
     pub source: String,
+    /// Whether they are known to come from `spec.tls.secrets.clientAuthority`.
+    pub is_named: bool,
     /// Its `ca.crt`.
     pub current: String,
     pub former: Vec<Former>,
@@ -47,7 +52,8 @@ impl ClientAuthorities {
         let former = secret::text(secret, FORMER).and_then(|text| serde_json::from_str(text).ok());
         let former: Vec<Former> = former.unwrap_or_default();
         let current = all.strip_suffix(&appendix(&former))?.to_owned();
-        Some(Self { source: secret::text(secret, SOURCE)?.to_owned(), current, former })
+        let is_named = secret::text(secret, IS_NAMED).is_some();
+        Some(Self { source: secret::text(secret, SOURCE)?.to_owned(), is_named, current, former })
     }
 
     /// Returns the authorities that members get, given those that they hold.
@@ -74,12 +80,22 @@ impl ClientAuthorities {
         while appendix(&former).len() > MOST_FORMER_BYTES {
             former.pop();
         }
-        Self { source: source.to_owned(), current, former }
+        Self { source: source.to_owned(), is_named: true, current, former }
+    }
+
+    /// Returns the authorities that version 0.2.0 has taken from the Secret `server`, unless the user has retired one of
+    /// them. Clients of a running cluster may depend on them.
+    pub fn inherited(held: &[Self], server: &str, trust: &Trust) -> Option<Self> {
+        let found = held.iter().find(|one| !one.is_named && one.source == server)?;
+        let is_retired = keyring::certificates_in(&found.current).any(|(id, _)| Some(id) == trust.retire);
+        (!is_retired)
+            .then(|| Self { is_named: false, ..Self::succeeding(held, server, found.current.clone(), trust) })
     }
 
     pub fn entries(&self) -> Entries {
         let all = format!("{}{}", self.current, appendix(&self.former));
         let mut entries = Entries::from([(files::CLIENT_AUTHORITIES, all), (SOURCE, self.source.clone())]);
+        entries.extend(self.is_named.then(|| (IS_NAMED, TRUE.to_owned())));
         entries.extend((!self.former.is_empty()).then(|| (FORMER, json!(self.former).to_string())));
         entries
     }

@@ -6,8 +6,8 @@ use planner::security::{Trouble, Trust, Validity};
 
 use super::client_authorities::ClientAuthorities;
 use super::secret::{self, SERVER_PAIR};
-use super::{Outcome, Security, Stored, supplied};
-use crate::objects::names;
+use super::{Outcome, Security, Stored, keyring, supplied};
+use crate::objects::{annotations, names};
 
 /// What members use for the client port instead of the cluster's own certificates.
 #[derive(Default)]
@@ -36,15 +36,27 @@ impl Security<'_> {
             }
             custom.server = found.or(last_valid);
         }
+        let held: Vec<_> = stored.own(cluster).filter_map(ClientAuthorities::read).collect();
         // The issuer of the server's certificate does not count: it may sign any name for anybody.
         if let Some(name) = &named.client_authority {
-            let held: Vec<_> = stored.own(cluster).filter_map(ClientAuthorities::read).collect();
             let found = supplied::client_authorities(self.live, name).await;
             let last_valid = || Some(held.iter().find(|one| one.source == *name)?.current.clone());
             let current = found.map_err(|why| outcome.refuse(name, &why)).ok().or_else(last_valid);
             custom.client_authorities =
                 current.map(|current| ClientAuthorities::succeeding(&held, name, current, trust));
             self.warn_of_overlap(&held, custom.client_authorities.as_ref()).await;
+        } else if let Some(name) = &named.server
+            && let Some(inherited) = ClientAuthorities::inherited(&held, name, trust)
+            && let Some((id, _)) = keyring::certificates_in(&inherited.current).next()
+        {
+            let why = format!(
+                "whoever gets a certificate from the authority in Secret {name} can pose as a client: if clients need it, \
+                 set spec.tls.secrets.clientAuthority, and otherwise the annotation {}={}",
+                annotations::RETIRE_AUTHORITY,
+                id.0
+            );
+            outcome.findings.trouble.push((Trouble::ServerIssuerTrusted, why));
+            custom.client_authorities = Some(inherited.clone());
         }
         let life = custom.server.as_ref().and_then(|pair| life(&pair.certificate, trust.now));
         if life.is_some_and(|life| life.expires_soon(trust.now)) {

@@ -52,8 +52,12 @@ impl Security<'_> {
             wanted.grants.extend(spec.sql.as_ref().map(|_| gateways::grant()));
             let limit = spec.max_token_lifetime.map(|time| Duration::from(time).as_secs());
             let limit = limit.map(|seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
+            let default = if self.live.cluster.runs_earlier_version() { 0 } else { TOKEN_HOURS * 3_600 };
             if found.limits_tokens {
-                wanted.max_token_seconds = Some(limit.unwrap_or(TOKEN_HOURS * 3_600));
+                let limit = limit.unwrap_or(default);
+                if limit != stored.max_token_seconds() {
+                    wanted.max_token_seconds = Some(limit);
+                }
             } else if limit.is_some() {
                 waiting.push("this version of kv-node cannot limit tokens: upgrade spec.image".to_owned());
             }

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 
 use super::keyring::Keyring;
 use super::secret::{self, Entries};
-use super::{Outcome, Security, supplied};
+use super::{Outcome, Security, stored, supplied};
 use crate::api::Sql;
 use crate::error::Error;
 use crate::gateways::runs_only;
@@ -19,10 +19,10 @@ use crate::objects::{labels, metadata};
 /// The superuser that kv-sql creates.
 const USER: &str = "admin";
 const URI: &str = "uri";
-/// The parameter that keeps whoever intercepts a connection from relaying the login.
-const BINDING: &str = "&channel_binding=require";
-/// How the versions begin whose gateways have no channel binding.
-const WITHOUT_BINDING: [&str; 2] = ["0.1.", "0.2."];
+/// The parameters of the URI. Channel binding keeps whoever intercepts a connection from relaying the login.
+const BOUND: &str = "sslmode=verify-full&channel_binding=require";
+/// Those for gateways without channel binding.
+const VERIFIED: &str = "sslmode=verify-full";
 
 impl Security<'_> {
     pub(super) async fn keep_superuser(self, keyring: &Keyring, outcome: &mut Outcome) -> Result<(), Error> {
@@ -31,16 +31,11 @@ impl Security<'_> {
         let name = names::gateways(cluster);
         let found = live.read::<Secret>(&name).await?;
         let Some(password) = self.password(sql, found.as_ref(), outcome).await else { return Ok(()) };
-        let binding = if self.can_bind(found.as_ref()).await? { BINDING } else { "" };
-        let host = format!("{name}.{}.svc", cluster.namespace().unwrap_or_default());
-        let login = escaped(&password);
+        let parameters = self.parameters(found.as_ref()).await?;
+        let (host, login) =
+            (format!("{name}.{}.svc", cluster.namespace().unwrap_or_default()), escaped(&password));
         let entries = Entries::from([
-            (
-                URI,
-                format!(
-                    "postgresql://{USER}:{login}@{host}:{SQL_PORT}/postgres?sslmode=verify-full{binding}"
-                ),
-            ),
+            (URI, format!("postgresql://{USER}:{login}@{host}:{SQL_PORT}/postgres?{parameters}")),
             ("host", host),
             ("port", SQL_PORT.to_string()),
             ("username", USER.to_owned()),
@@ -54,7 +49,9 @@ impl Security<'_> {
     /// Returns the password that the user supplies, or else the one so far, or else a new one. `None` if the user has to
     /// correct it first.
     async fn password(self, sql: &Sql, found: Option<&Secret>, outcome: &mut Outcome) -> Option<String> {
-        let held = found.map_or(Ok(None), supplied::password_in);
+        // An earlier cluster of this name may have left its Secret behind.
+        let own = found.filter(|found| stored::belongs(found, self.live.cluster));
+        let held = own.map_or(Ok(None), supplied::password_in);
         if let Some(name) = &sql.password_secret {
             let wanted = supplied::password(self.live, name).await;
             return wanted.map_err(|why| outcome.refuse(name, &why)).ok().or(held.unwrap_or_default());
@@ -63,19 +60,21 @@ impl Security<'_> {
         Some(held.unwrap_or_else(|| format!("{:032x}", rand::random::<u128>())))
     }
 
-    /// Whether all gateways have channel binding. They report no version, but have the image of the members.
-    async fn can_bind(self, found: Option<&Secret>) -> Result<bool, Error> {
-        let mut reports = self.seen.members.values().filter_map(|sight| sight.status.as_ref());
-        if reports.any(|report| WITHOUT_BINDING.iter().any(|old| report.version.starts_with(old))) {
-            return Ok(false);
-        }
-        if found.and_then(|found| secret::text(found, URI)).is_some_and(|uri| uri.contains(BINDING)) {
-            return Ok(true);
-        }
+    /// Returns the parameters of the URI. They stay as they are until all gateways have channel binding. Gateways report
+    /// no version, but have the image of the members.
+    async fn parameters(self, found: Option<&Secret>) -> Result<String, Error> {
         let cluster = self.live.cluster;
+        let so_far = found.and_then(|found| Some(secret::text(found, URI)?.rsplit_once('?')?.1));
+        let unbound = so_far.filter(|so_far| *so_far != BOUND).unwrap_or(VERIFIED);
+        if cluster.runs_earlier_version() {
+            return Ok(unbound.to_owned());
+        }
+        if so_far == Some(BOUND) {
+            return Ok(BOUND.to_owned());
+        }
         let deployment = self.live.read::<Deployment>(&names::gateways(cluster)).await?;
-        Ok(deployment
-            .is_none_or(|found| self.seen.leader().is_some() && runs_only(&found, &cluster.spec.image)))
+        let is_upgraded = deployment.is_none_or(|found| runs_only(&found, &cluster.spec.image));
+        Ok(if is_upgraded { BOUND } else { unbound }.to_owned())
     }
 }
 

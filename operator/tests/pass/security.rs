@@ -359,6 +359,10 @@ async fn the_limit_on_tokens_follows_the_spec() {
     edit(&world, CLUSTER, |cluster| cluster["spec"]["maxTokenLifetime"] = Value::Null);
     pass(&world).await;
     assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(86_400));
+    node.change(|status| status.version = "0.2.0".to_owned());
+    pass(&world).await;
+    pass(&world).await;
+    assert_eq!(node.policy.lock().unwrap().max_token_seconds, Some(0), "the default comes with the image");
 }
 
 #[tokio::test]
@@ -454,4 +458,33 @@ async fn a_renewed_authority_of_the_user_replaces_its_predecessor() {
         assert_eq!(file(&world, "ca.crt"), new.pair().certificate);
         old = new;
     }
+}
+
+#[tokio::test]
+async fn a_running_cluster_reports_that_it_trusts_the_issuer_of_its_server_until_that_is_retired() {
+    let secrets = json!({ "server": "mine", "clientAuthority": "mine" });
+    let (world, _node) = one_member(json!({ "tls": { "secrets": secrets } })).await;
+    let company = Authority::new("company", Duration::days(99)).unwrap();
+    let names = ["kv.shop.svc", "*.kv-peers.shop.svc"].map(str::to_owned);
+    supply(&world, &company.sign("kv", &Purpose::Server(names.into()), Duration::DAY).unwrap());
+    let issuer = &company.pair().certificate;
+    edit(&world, USERS, |secret| secret["data"]["ca.crt"] = json!(as_on_windows(issuer)));
+    let after_pass = async || {
+        pass(&world).await;
+        (file(&world, "client-ca.crt").contains(issuer), trouble(&world))
+    };
+    assert_eq!(after_pass().await, (true, json!("None")));
+    let mut earlier = world.api.get(FILES).unwrap();
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["tls"]["secrets"] = json!({ "server": "mine" }));
+    assert_eq!(after_pass().await, (false, json!("None")));
+
+    // Version 0.2.0 has written the same files without this entry.
+    earlier["data"].as_object_mut().unwrap().remove("client-ca-named").unwrap();
+    world.api.put(FILES, &earlier);
+    for _ in 0..2 {
+        assert_eq!(after_pass().await, (true, json!("ServerIssuerTrusted")));
+    }
+    let id = json!(About::of_pem(issuer)[0].fingerprint);
+    edit(&world, CLUSTER, |cluster| cluster["metadata"]["annotations"][annotations::RETIRE_AUTHORITY] = id);
+    assert_eq!(after_pass().await, (false, json!("None")));
 }

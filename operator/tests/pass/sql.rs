@@ -35,6 +35,7 @@ async fn the_uri_verifies_the_server_and_binds_the_channel_once_all_gateways_can
     let (world, node) = one_member(json!({ "sql": {} })).await;
     let parameters = async || {
         pass(&world).await;
+        pass(&world).await;
         entry(&world, SUPERUSER, "uri").split_once('?').unwrap().1.to_owned()
     };
     assert_eq!(parameters().await, "sslmode=verify-full&channel_binding=require");
@@ -42,9 +43,12 @@ async fn the_uri_verifies_the_server_and_binds_the_channel_once_all_gateways_can
     node.change(|status| status.version = "0.2.0".to_owned());
     roll_out(&world, 2);
     assert_eq!(parameters().await, "sslmode=verify-full");
+    let earlier = ByteString(b"postgresql://admin:x@kv-sql.shop.svc:5432/postgres?sslmode=require".into());
+    edit(&world, SUPERUSER, |secret| secret["data"]["uri"] = json!(earlier));
+    assert_eq!(parameters().await, "sslmode=require", "upgrading the operator locks applications out");
     node.change(|status| status.version = "0.3.0".to_owned());
     roll_out(&world, 1);
-    assert_eq!(parameters().await, "sslmode=verify-full");
+    assert_eq!(parameters().await, "sslmode=require");
     roll_out(&world, 2);
     assert_eq!(parameters().await, "sslmode=verify-full&channel_binding=require");
 }
@@ -61,6 +65,12 @@ async fn the_password_stays_for_as_long_as_the_data() {
         assert_eq!(entry(&world, SUPERUSER, "password"), password);
     }
     assert_eq!(world.api.get(SUPERUSER).unwrap()["metadata"]["ownerReferences"], Value::Null);
+    edit(&world, SUPERUSER, |secret| {
+        secret["metadata"]["labels"]["kvcluster.dev/cluster-id"] = json!("earlier")
+    });
+    pass(&world).await;
+    assert_ne!(entry(&world, SUPERUSER, "password"), password, "that of another cluster is inherited");
+    world.api.remove(KEYRING);
     for (gone, stays) in [(CLUSTER, true), (&format!("{CLAIMS}/kv-m1"), false)] {
         world.api.remove(gone);
         cleanup::run(&world.kube(), &ClusterKey::new("shop", "kv")).await.unwrap();

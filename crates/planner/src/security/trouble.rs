@@ -27,6 +27,8 @@ pub enum Trouble {
     InvalidSecret,
     /// The key of the authority is lost, and clients may not know its successor.
     AuthorityLost,
+    /// The issuer of the server's certificate still vouches for clients, as it did in version 0.2.0.
+    ServerIssuerTrusted,
     /// A node does not use the files that it got.
     FilesRefused,
     /// A certificate should have been renewed long ago.
@@ -41,6 +43,7 @@ impl Trouble {
             Self::NotMaintained => "NotMaintained",
             Self::InvalidSecret => "InvalidSecret",
             Self::AuthorityLost => "AuthorityLost",
+            Self::ServerIssuerTrusted => "ServerIssuerTrusted",
             Self::FilesRefused => "FilesRefused",
             Self::ExpiresSoon => "ExpiresSoon",
             Self::TokenKeysNotRefreshed => "TokenKeysNotRefreshed",
