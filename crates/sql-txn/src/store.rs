@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use sql_catalog::keys;
 use sql_types::Result;
 
 use crate::canary::{Canary, planted};
@@ -82,11 +81,6 @@ impl dyn Store + '_ {
             // This always holds, and involves no further range.
             write.conditions.push(Condition::BarrierAtMost(u64::MAX));
         }
-        // `TRUNCATE` needs new ids, which are drawn outside its transaction, and only after the repair of the counters.
-        write.frees_space |= write
-            .changes
-            .iter()
-            .all(|(key, _)| [keys::IDS, keys::REPAIR, keys::REPAIRED].contains(&&key[..]));
         self.send(write)
     }
 
