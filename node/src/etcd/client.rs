@@ -10,7 +10,7 @@ use prost::Message;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{ErrorDetail, EtcdCommand};
-use store::command::etcd::{Command, Operation, Revision, Txn};
+use store::command::etcd::{Command, KeyRange, MAX_REQUEST_BYTES, Operation, Revision, Txn};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Request, Response, Status};
@@ -38,14 +38,20 @@ pub(super) struct Client {
     pub(super) large: Option<Arc<Unread>>,
 }
 
-/// Returns whether the response to a transaction can have keys and values.
-fn returns_values(txn: &Txn) -> bool {
-    txn.operations().any(|operation| match operation {
-        Operation::Range(_) => true,
-        Operation::Put(put) => put.with_previous,
-        Operation::Delete(delete) => delete.with_previous,
-        Operation::Txn(nested) => returns_values(nested),
-    })
+/// Returns about how large the keys and values in the response to a transaction can be, up to the limit of a write.
+fn largest_result(txn: &Txn, limit: usize) -> usize {
+    let of_keys = |keys: &KeyRange| if keys.end.is_empty() { MAX_REQUEST_BYTES } else { limit };
+    let of_operation = |operation: &Operation| match operation {
+        Operation::Range(range) if range.count_only => 0,
+        Operation::Range(range) if range.limit == 1 => MAX_REQUEST_BYTES,
+        Operation::Range(range) => of_keys(&range.keys),
+        Operation::Put(put) if put.with_previous => MAX_REQUEST_BYTES,
+        Operation::Delete(delete) if delete.with_previous => of_keys(&delete.keys),
+        Operation::Put(_) | Operation::Delete(_) => 0,
+        Operation::Txn(nested) => largest_result(nested, limit),
+    };
+    let of_branch = |branch: &[Operation]| branch.iter().map(of_operation).sum::<usize>();
+    of_branch(&txn.success).max(of_branch(&txn.failure)).min(limit)
 }
 
 impl Etcd {
@@ -133,11 +139,10 @@ impl Client {
         self.authorize(|check| rights::of_command(command, check))?;
         let packed = asked.pack()?;
         let deadline = Instant::now() + self.etcd.0.node.patience;
+        let room = self.room_for_result(command, deadline).await?;
         // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
         let outcome = loop {
-            // The size of the outcome is only known once the write is done.
-            if matches!(command, Command::Txn(txn) if returns_values(txn)) && !self.answers.admits_any_size()
-            {
+            if room.is_some() && !self.answers.admits_any_size() {
                 self.await_memory(|| self.answers.admits_any_size()).await?;
             }
             let error = match self.attempt(packed.clone(), deadline).await? {
@@ -162,6 +167,21 @@ impl Client {
             _ => {}
         }
         Ok(outcome)
+    }
+
+    /// Waits for room for the keys and values that a write may return. Their size is only known once it is done.
+    async fn room_for_result(
+        &self,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<Option<OwnedSemaphorePermit>, Status> {
+        let (Command::Txn(txn), node) = (command, &self.etcd.0.node) else { return Ok(None) };
+        match u32::try_from(largest_result(txn, node.largest_result)).unwrap_or(u32::MAX) {
+            0 => Ok(None),
+            bytes => {
+                timeout_at(deadline, node.results.take(bytes)).await.map_err(|_| errors::too_many_requests())
+            }
+        }
     }
 
     /// The inner error is one of the way, or of the store. The outer one is final.

@@ -90,6 +90,9 @@ pub struct Shared {
     largest_response: usize,
     /// For the requests in progress.
     requests: Room,
+    /// For the keys and values that the writes in progress may return.
+    results: Room,
+    largest_result: usize,
     /// Whether the node is about to close its port.
     is_leaving: AtomicBool,
 }
@@ -114,6 +117,8 @@ impl Shared {
             large: Room::new(largest_response + largest_response / 2),
             largest_response,
             requests: Room::new(largest_response),
+            results: Room::new(budget.memory / 4),
+            largest_result: config.entry_bytes.0,
             is_leaving: AtomicBool::new(false),
         }
     }

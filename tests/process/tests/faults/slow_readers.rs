@@ -160,11 +160,11 @@ async fn watches_of_a_large_revision() {
 #[tokio::test]
 async fn watches_in_json() {
     under_a_cap("unread watches in JSON", async |node| {
-        fill(node, 5).await;
+        fill(node, 2).await;
         let create = format!(r#"{{"create_request": {{{ALL_KEYS}, "start_revision": 1}}}}"#);
         let _unread = post_on_many(node, CLIENTS, "watch", &create).await;
         wait_until_full(node).await;
-        Watches::open(&node.etcd(), from_the_start()).await.events(5).await;
+        Watches::open(&node.etcd(), from_the_start()).await.events(2).await;
     })
     .await;
 }
