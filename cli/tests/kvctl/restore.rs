@@ -195,7 +195,7 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     let run = |of: &Cluster, arguments: &[&str]| kvctl(&of.nodes, &[&flags, arguments].concat());
     run(&cluster, &["put", "k", "v"]).success();
     let while_open =
-        run(&cluster, &["backup", place, "-o", "json"]).summary()["layer"].as_str().unwrap().to_owned();
+        run(&cluster, &["backup", place, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
     let policy = "{access: enforced, tls: required, grants: [{name: all, subjects: [anonymous], prefixes: [''], verbs: [read]}]}";
     kvctl_with(&cluster.nodes, &[&flags[..], &["access", "apply", "-"]].concat(), policy.as_bytes())
         .success();
