@@ -74,11 +74,7 @@ impl Scratch {
             .arg(folder.path().join("data"))
             // The settings of a member must not reach it.
             .env_clear()
-            .envs(
-                ["PATH", "LD_LIBRARY_PATH"]
-                    .into_iter()
-                    .filter_map(|name| Some((name, std::env::var_os(name)?))),
-            )
+            .envs(std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("KV_NODE_")))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log)

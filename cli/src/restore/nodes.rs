@@ -121,8 +121,9 @@ pub async fn restore_trial(
 ) -> Result<(), Failure> {
     let mut nodes = vec![Founder::reach(endpoint, dialer).await?];
     check_empty(&nodes)?;
+    let source = Source { policy: policy::of_trial(&nodes)?, ..source(chain, keys) };
     // The cluster of a trial is thrown away, so no node has to confirm its time.
-    let plan = founding::restore::plan(&beginning(&[], None)?, source(chain, keys), members(&nodes, &[])?);
+    let plan = founding::restore::plan(&beginning(&[], None)?, source, members(&nodes, &[])?);
     let mut founders =
         Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
     check_space(&founders, chain)?;

@@ -85,6 +85,11 @@ pub fn is_planned(policy: Option<&Policy>, plan: &FoundingPlan) -> bool {
     stored.policy.as_ref().map(|of| &of.grants) == policy.map(|of| &of.grants)
 }
 
+/// Returns the stored policy of a trial restore, which keeps its node as closed as it was started.
+pub fn of_trial(nodes: &[Founder]) -> Result<Bytes, Failure> {
+    stored(Some(tightened(Policy::default(), &[], nodes)), nodes)
+}
+
 /// Returns a policy as a cluster of these nodes stores it, already in effect.
 pub fn stored(policy: Option<Policy>, nodes: &[Founder]) -> Result<Bytes, Failure> {
     let Some(policy) = policy else { return Ok(Bytes::new()) };

@@ -143,7 +143,7 @@ async fn the_scratch_node_of_a_verification_serves_nobody_else() {
     let [place, scratch] = &["place", "scratch"].map(|name| folder.path(name));
     kvctl(&cluster.nodes, &["backup", place]).success();
     fs::create_dir(scratch).unwrap();
-    let verifying = begin(&[], &["backup", "verify", place, "--scratch", scratch]);
+    let verifying = begin(&cluster.nodes, &["backup", "verify", place, "--scratch", scratch]);
     let children = format!("/proc/{0}/task/{0}/children", verifying.id());
     let arguments = wait_until("the scratch node runs", async || {
         let line =
