@@ -43,7 +43,7 @@ impl<C: Cluster> Worker<'_, C> {
         if self.storage.has_keys() && !own.layers.is_empty() {
             return Ok(());
         }
-        let judged = Some(about.cluster_id.as_str()).filter(|_| planted(Canary::OnlyOwnLayersJudged));
+        let judged = planted(Canary::OnlyOwnLayersJudged).then_some(about.cluster_id.as_str());
         let place = self.storage.catalog(judged).await?;
         let lineage = Lineage::of(&place);
         let mut family = lineage.ancestors_by(about.origin.as_ref());
