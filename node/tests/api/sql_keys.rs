@@ -30,7 +30,8 @@ async fn keys(kv: &mut KvClient<Channel>) -> Vec<Bytes> {
 async fn a_range_delete_spares_them_unless_it_starts_at_one() {
     let cluster = Cluster::start(3, Options::default()).await;
     let leader = cluster.leader().await.node;
-    let cases: [(&[u8], &[u8], &[&[u8]]); 7] = [
+    type Key = &'static [u8];
+    let cases: [(Key, Key, &[Key]); 7] = [
         (b"", b"", &SQL),
         (b"zebra", b"", &SQL),
         (b"\xffsql", b"\xffsqm", &[ALL[0], SQL[0], SQL[1], ALL[5]]),
