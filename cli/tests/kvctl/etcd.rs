@@ -234,5 +234,5 @@ async fn the_right_to_administer_does_not_open_the_keyspace() {
     run(&worker, &["backup", place], "").fails(7, "etcd");
     grant("admin, read, etcd-read");
     run(&worker, &["backup", place], "").success();
-    check_moved(&restored(1, &[place]).await.nodes, &state(&source.nodes[0].etcd()).await, 2).await;
+    check_moved(&restored(1, &[place, "--open"]).await.nodes, &state(&source.nodes[0].etcd()).await, 2).await;
 }
