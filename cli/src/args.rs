@@ -62,7 +62,7 @@ pub struct Connection {
     #[arg(short, long = "endpoints", global = true, env = "KVCTL_ENDPOINTS", default_value = ENDPOINT)]
     pub endpoints: Vec<String>,
     /// Give up after this time, such as 5s or 500ms
-    #[arg(long, global = true, env = "KVCTL_TIMEOUT", value_parser = spelling::duration, default_value = "5s")]
+    #[arg(long, global = true, env = "KVCTL_TIMEOUT", value_parser = user_input::duration, default_value = "5s")]
     pub timeout: Duration,
     #[command(flatten)]
     pub tls: Tls,
@@ -192,7 +192,7 @@ pub struct Tls {
 
 impl Tls {
     /// Returns the settings for the client library, or `None` to connect without TLS.
-    pub fn settings(&self) -> Result<Option<client::Tls>, Failure> {
+    pub fn settings(&self) -> Result<Option<kvcluster::Tls>, Failure> {
         let Self { on, ca_file, cert_file, key_file, name, token_file } = self;
         if cert_file.is_some() != key_file.is_some() {
             return Err(Failure::Usage("--tls-cert-file and --tls-key-file need each other".to_owned()));
@@ -200,7 +200,7 @@ impl Tls {
         if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
             return Ok(None);
         }
-        let mut settings = client::Tls::new();
+        let mut settings = kvcluster::Tls::new();
         if let Some(file) = ca_file {
             settings = settings.authorities(file);
         }
@@ -260,7 +260,7 @@ pub enum Command {
     )]
     Settle {
         /// The name of the write, as printed by the command that made it
-        write: client::Unsettled,
+        write: kvcluster::Unsettled,
     },
     /// Print every change to some keys, in the order of commits, until stopped
     Watch(Watch),
@@ -369,7 +369,7 @@ pub struct Freshness {
     #[arg(long, conflicts_with = "stale", value_parser = crate::moment::timestamp)]
     pub at: Option<u64>,
     /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
-    #[arg(long, value_parser = spelling::duration)]
+    #[arg(long, value_parser = user_input::duration)]
     pub stale: Option<Duration>,
 }
 

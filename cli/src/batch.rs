@@ -1,7 +1,7 @@
 //! Parses the input of `kvctl write`, which is either lines of words or JSON.
 
 use bytes::Bytes;
-use client::{Test, Write};
+use kvcluster::{Test, Write};
 use serde_json::{Map, Value};
 
 use crate::bytes::take;

@@ -25,7 +25,7 @@ impl Interceptor for TokenFile {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         if let Some(file) = &self.0 {
             let token =
-                client::authorization(file).map_err(|error| Status::unauthenticated(error.to_string()))?;
+                kvcluster::authorization(file).map_err(|error| Status::unauthenticated(error.to_string()))?;
             request.metadata_mut().insert("authorization", token);
         }
         Ok(request)
@@ -62,7 +62,7 @@ impl Dialer {
     }
 
     /// Returns a dialer for the administration port of a node that this program has started.
-    pub fn for_scratch(tls: client::Tls) -> Result<Self, Failure> {
+    pub fn for_scratch(tls: kvcluster::Tls) -> Result<Self, Failure> {
         let tls = load(Some(tls.server_name(certificates::ANY_MEMBER)))?;
         Ok(Self { timeout: SILENCE, tls, token: TokenFile(None), socket: None })
     }
@@ -93,7 +93,7 @@ impl Dialer {
     }
 }
 
-fn load(settings: Option<client::Tls>) -> Result<Option<Arc<tls::Client>>, Failure> {
+fn load(settings: Option<kvcluster::Tls>) -> Result<Option<Arc<tls::Client>>, Failure> {
     let client = settings.map(tls::Client::new).transpose();
     Ok(client.map_err(|error| Failure::Usage(error.to_string()))?.map(Arc::new))
 }

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use client::{ClusterMember, GetClusterResponse, status_message};
 use futures_util::future::{join, join_all};
+use kvcluster::{ClusterMember, GetClusterResponse, status_message};
 use proto::admin::v1::NodeStatusResponse;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse, ToleranceSummary};

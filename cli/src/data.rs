@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use bytes::Bytes;
-use client::{
+use kvcluster::{
     Client, ConditionFailure, Consistency, DeleteRangeResponse, Entry, Error, ReadFrom, Test, Unsettled,
     VersionedValue, Write,
 };
@@ -233,7 +233,7 @@ pub async fn delete_range(
 
 /// Deletes a range page by page. Each page is read in its current state, because a snapshot from the time of the first
 /// page would be too old after ten minutes.
-async fn delete_pages(client: &Client, scan: client::Scan) -> Result<u64, Failure> {
+async fn delete_pages(client: &Client, scan: kvcluster::Scan) -> Result<u64, Failure> {
     // The nodes would take a page that starts at a key of SQL for a request to delete those keys.
     let mut rest = VecDeque::from_iter(writable_scans(&scan));
     let (mut deleted, mut limit) = (0, 0);
@@ -254,18 +254,18 @@ async fn delete_pages(client: &Client, scan: client::Scan) -> Result<u64, Failur
 }
 
 /// Returns scans of the keys in a range, without those of SQL unless the range starts at one.
-pub fn writable_scans(range: &client::Scan) -> impl Iterator<Item = client::Scan> + use<> {
+pub fn writable_scans(range: &kvcluster::Scan) -> impl Iterator<Item = kvcluster::Scan> + use<> {
     let (start, end) = range.bounds();
-    proto::sql::writable_ranges(start, end).map(|(start, end)| client::Scan::range(start, end).keys_only())
+    proto::sql::writable_ranges(start, end).map(|(start, end)| kvcluster::Scan::range(start, end).keys_only())
 }
 
 /// Deletes one page, and returns the number of deleted keys and the rest of the range. At most `limit` keys are deleted
 /// at a time; 0 means a full page.
 async fn delete_page(
     client: &Client,
-    scan: &client::Scan,
+    scan: &kvcluster::Scan,
     limit: &mut u64,
-) -> Result<(u64, Option<client::Scan>), Error> {
+) -> Result<(u64, Option<kvcluster::Scan>), Error> {
     let (_, end) = scan.bounds();
     loop {
         let page = client.scan(&scan.clone().limit(*limit)).await?;
@@ -278,7 +278,7 @@ async fn delete_page(
             // The settings of the nodes may allow more keys on a page than in one deletion.
             Err(Error::TooLarge { .. }) if page.rows.len() > 1 => *limit = page.rows.len() as u64 / 2,
             deleted => {
-                let rest = page.resume.map(|resume| client::Scan::range(resume, end).keys_only());
+                let rest = page.resume.map(|resume| kvcluster::Scan::range(resume, end).keys_only());
                 return Ok((deleted?.deleted, rest));
             }
         }
@@ -313,21 +313,21 @@ fn print_row(format: Format, row: &Entry, keys_only: bool) -> Result<(), Failure
     Ok(())
 }
 
-fn span(span: &Span, format: Format) -> Result<client::Scan, Failure> {
+fn span(span: &Span, format: Format) -> Result<kvcluster::Scan, Failure> {
     let bytes =
         |text: &Option<String>| text.as_deref().map_or(Ok(Bytes::new()), |text| parse(text, format.hex));
     Ok(match &span.prefix {
-        Some(prefix) => client::Scan::prefix(parse(prefix, format.hex)?),
-        None => client::Scan::range(bytes(&span.start)?, bytes(&span.end)?),
+        Some(prefix) => kvcluster::Scan::prefix(parse(prefix, format.hex)?),
+        None => kvcluster::Scan::range(bytes(&span.start)?, bytes(&span.end)?),
     })
 }
 
 /// Parses a range, but refuses empty arguments that would select everything, such as `"$PREFIX"` if that shell variable
 /// is not set. Only `--all` selects all keys.
-fn explicit_span(args: &Span, format: Format) -> Result<client::Scan, Failure> {
+fn explicit_span(args: &Span, format: Format) -> Result<kvcluster::Scan, Failure> {
     let span = span(args, format)?;
     let empty_end = args.end.as_ref().is_some_and(String::is_empty);
-    if !args.all && (span.bounds() == client::Scan::all().bounds() || empty_end) {
+    if !args.all && (span.bounds() == kvcluster::Scan::all().bounds() || empty_end) {
         let message =
             "an empty argument would delete all keys, or all keys from START on: use --all, or omit END";
         return Err(Failure::Usage(message.to_owned()));

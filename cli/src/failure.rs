@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
-use client::{Error, Unsettled};
+use kvcluster::{Error, Unsettled};
 use thiserror::Error;
 
 use crate::output::tell;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args as ClapArgs, value_parser};
-use client::{Client, Error};
+use kvcluster::{Client, Error};
 use tokio::time::{Instant, sleep_until};
 
 use crate::args::Connection;

@@ -1,7 +1,7 @@
 //! Parses the lines that `kvctl write` and `kvctl txn` take.
 
 use bytes::Bytes;
-use client::{Scan, Test};
+use kvcluster::{Scan, Test};
 
 use crate::bytes::parse;
 use crate::failure::Failure;

@@ -46,7 +46,7 @@ fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Comman
     let content = charset::decode(content).map_err(|error| wrong(error.to_string()))?;
     let mut settings = BTreeMap::new();
     let pairs = match serde_yaml::from_str(&content)
-        .map_err(|error| wrong(spelling::explain_yaml(&content, error)))?
+        .map_err(|error| wrong(user_input::explain_yaml(&content, error)))?
     {
         Value::Null => Mapping::new(),
         Value::Mapping(pairs) => pairs,

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use bytes::Bytes;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
-use client::{Committed, Error, Test, Transaction, VersionedValue};
+use kvcluster::{Committed, Error, Test, Transaction, VersionedValue};
 use sha2::{Digest, Sha256};
 
 use crate::args::Connection;

@@ -10,7 +10,7 @@ use crate::failure::Failure;
 
 /// Returns the entries of a list whose entries have no spaces, however they are separated.
 pub fn entries(list: &[String]) -> impl Iterator<Item = &str> {
-    list.iter().flat_map(|text| spelling::list(text)).flat_map(str::split_whitespace)
+    list.iter().flat_map(|text| user_input::list(text)).flat_map(str::split_whitespace)
 }
 
 /// Returns the addresses in a list as host:port.
@@ -26,7 +26,7 @@ pub fn addresses(list: &[String]) -> Result<Vec<String>, Failure> {
 /// Returns an address as host:port.
 pub fn address(text: &str) -> Result<String, Failure> {
     let wrong = |right| Failure::Usage(format!("{text:?} is not an address: {right}"));
-    spelling::address(text).map(str::to_owned).map_err(wrong)
+    user_input::address(text).map(str::to_owned).map_err(wrong)
 }
 
 /// Parses a path that may come from a variable or a setting, where no shell has expanded `~`.
@@ -43,14 +43,14 @@ pub fn path() -> impl TypedValueParser<Value = PathBuf> {
 
 /// Parses a TTL. Its limits are left to the cluster, because they depend on its settings.
 pub fn ttl(text: &str) -> Result<Duration, String> {
-    match spelling::duration(text).map_err(|error| error.to_string())? {
+    match user_input::duration(text).map_err(|error| error.to_string())? {
         Duration::ZERO => Err("a TTL must be longer than 0, such as 10s".to_owned()),
         ttl => Ok(ttl),
     }
 }
 
 pub fn size(text: &str) -> Result<NonZeroU64, String> {
-    NonZeroU64::new(spelling::size(text).map_err(|error| error.to_string())?)
+    NonZeroU64::new(user_input::size(text).map_err(|error| error.to_string())?)
         .ok_or_else(|| "it must be above 0".to_owned())
 }
 

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args as ClapArgs};
-use client::{Changes, Error, Event};
+use kvcluster::{Changes, Error, Event};
 use serde_json::Value;
 use tokio::io::Interest;
 use tokio::net::unix::pipe;
@@ -95,17 +95,17 @@ pub async fn run(connection: &Connection, format: Format, args: Watch) -> Result
 }
 
 impl Watch {
-    fn selection(&self, format: Format) -> Result<client::Watch, Failure> {
+    fn selection(&self, format: Format) -> Result<kvcluster::Watch, Failure> {
         let watch = match self.key.as_ref().or(self.prefix.as_ref()).or(self.as_in_scan.as_ref()) {
-            None => client::Watch::prefix(""),
+            None => kvcluster::Watch::prefix(""),
             // A shell variable may not be set.
             Some(text) if text.is_empty() => {
                 return Err(Failure::Usage(
                     "the prefix or key is empty: to watch all keys, use --all".to_owned(),
                 ));
             }
-            Some(key) if self.key.is_some() => client::Watch::key(parse(key, format.hex)?),
-            Some(prefix) => client::Watch::prefix(parse(prefix, format.hex)?),
+            Some(key) if self.key.is_some() => kvcluster::Watch::key(parse(key, format.hex)?),
+            Some(prefix) => kvcluster::Watch::prefix(parse(prefix, format.hex)?),
         };
         // Even if they are not printed, they keep the timestamp to go on from up to date.
         let watch = watch.with_checkpoints();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use planner::Failure;
+use operator_plan::Failure;
 
 use crate::admin::AdminError;
 use crate::lease::NotHeld;

@@ -4,7 +4,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
-use planner::Contests;
+use operator_plan::Contests;
 
 use crate::error::Error;
 use crate::live::{Object, described};

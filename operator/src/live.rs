@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Resource, ResourceExt};
-use planner::Uid;
+use operator_plan::Uid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

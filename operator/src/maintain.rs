@@ -9,7 +9,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::reflector::{ObjectRef, Store};
-use planner::{Contests, NodeId, Plan, Role};
+use operator_plan::{Contests, NodeId, Plan, Role};
 use serde_json::json;
 
 use crate::caches::Caches;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use planner::NodeId;
+use operator_plan::NodeId;
 
 use crate::admin::Node;
 use crate::observe::Zones;
@@ -13,7 +13,7 @@ use crate::security::{Dialer, Issuer};
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     /// What the planner remembers.
-    pub passes: planner::Memory,
+    pub passes: operator_plan::Memory,
     /// How the operator connects to nodes.
     pub dialer: Dialer,
     /// The keys for tokens.

@@ -76,7 +76,7 @@ pub struct RunOptions {
     pub concurrency: u16,
     /// Log level, as `level` or `target=level,...`.
     #[arg(long, env = "KV_OPERATOR_LOG_LEVEL", default_value = "info",
-          value_parser = StringValueParser::new().map(|text| spelling::log_filter(&text)))]
+          value_parser = StringValueParser::new().map(|text| user_input::log_filter(&text)))]
     pub log_level: String,
     /// Log format.
     #[arg(long, env = "KV_OPERATOR_LOG_FORMAT", default_value = "json", ignore_case = true)]

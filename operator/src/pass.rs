@@ -8,7 +8,7 @@ use kube::api::Api;
 use kube::core::error_boundary::InvalidObject;
 use kube::runtime::controller::Action as Next;
 use kube::{Resource, ResourceExt};
-use planner::{Action, Contested, Doubt, Plan, Step, Uid, Version};
+use operator_plan::{Action, Contested, Doubt, Plan, Step, Uid, Version};
 
 use crate::act::Act;
 use crate::api::{KvCluster, KvClusterStatus, SecurityStatus};
@@ -52,7 +52,7 @@ impl Pass<'_> {
             Err(unreadable) => return self.refuse(unreadable, memory).await,
         };
         let seen = Seen::look(&self.context.kube, &self.context.caches, &cluster, memory).await;
-        let mut pass = planner::Pass::new(version(&cluster), seen.observed(&cluster));
+        let mut pass = operator_plan::Pass::new(version(&cluster), seen.observed(&cluster));
         let (mut not_kept, mut security) = (None, None);
         loop {
             match pass.next(&mut memory.passes, clock::now()) {
@@ -92,7 +92,7 @@ impl Pass<'_> {
     }
 
     /// Reads the current KvCluster from the API server.
-    async fn read_again(self, seen: &Seen, pass: &mut planner::Pass) -> Result<KvCluster, Error> {
+    async fn read_again(self, seen: &Seen, pass: &mut operator_plan::Pass) -> Result<KvCluster, Error> {
         let clusters: Api<KvCluster> = Api::namespaced(self.context.kube.client(), &self.key.namespace);
         let live = self.context.kube.read("read KvCluster", clusters.get_opt(&self.key.name)).await?;
         let is_same = pass.read(live.as_ref().map(|live| (version(live), seen.observed(live))));
@@ -104,7 +104,7 @@ impl Pass<'_> {
         self,
         cluster: &KvCluster,
         seen: &Seen,
-        pass: &planner::Pass,
+        pass: &operator_plan::Pass,
         doubts: &[Doubt],
     ) -> Result<(), Error> {
         let live = Live { kube: &self.context.kube, cluster };
@@ -117,7 +117,7 @@ impl Pass<'_> {
         self,
         cluster: &KvCluster,
         seen: &Seen,
-        pass: &mut planner::Pass,
+        pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Option<Error> {
         let Context { kube, caches, events, metrics, .. } = self.context;
@@ -143,7 +143,7 @@ impl Pass<'_> {
         self,
         cluster: &KvCluster,
         seen: &Seen,
-        pass: &mut planner::Pass,
+        pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Option<SecurityStatus> {
         let Context { kube, caches, events, .. } = self.context;
@@ -170,7 +170,7 @@ impl Pass<'_> {
         cluster: KvCluster,
         seen: &Seen,
         security: Option<&SecurityStatus>,
-        pass: &mut planner::Pass,
+        pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Result<KvCluster, Error> {
         let Context { kube, metrics, .. } = self.context;
@@ -221,7 +221,7 @@ impl Pass<'_> {
         self,
         cluster: &KvCluster,
         seen: &Seen,
-        pass: &planner::Pass,
+        pass: &operator_plan::Pass,
         memory: &mut Memory,
         not_kept: Option<Error>,
     ) -> Result<(), Error> {

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Resource, ResourceExt};
-use planner::{Memory, Pass, Retention};
+use operator_plan::{Memory, Pass, Retention};
 use serde_json::Value;
 
 use crate::clock;

@@ -12,7 +12,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use operator::metrics::{ClusterKey, ClusterSample, Metrics, ScheduleSample};
-use planner::{Observed, Recorded, Remembered, Retention, Spec, Template};
+use operator_plan::{Observed, Recorded, Remembered, Retention, Spec, Template};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -313,7 +313,7 @@ fn every_condition_has_a_runbook() {
         retained_volumes: None,
         replace_after_millis: None,
         template: Template(String::new()),
-        founding: planner::FoundingSpec::default(),
+        founding: operator_plan::FoundingSpec::default(),
     };
     let recorded = Recorded::default();
     let observed = Observed {
@@ -325,10 +325,10 @@ fn every_condition_has_a_runbook() {
         objects: BTreeMap::new(),
         misled: None,
         not_kept: None,
-        security: planner::security::Findings::default(),
+        security: operator_plan::security::Findings::default(),
         jobs: None,
     };
-    for condition in planner::plan(&observed).conditions {
+    for condition in operator_plan::plan(&observed).conditions {
         let name = condition.kind.name();
         assert!(
             RUNBOOKS.contains(&format!("\n### {name}\n")),

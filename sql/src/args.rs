@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Parser, ValueHint};
-use client::{Builder, Client};
+use kvcluster::{Builder, Client};
 
 use crate::failure::Failure;
 
@@ -68,7 +68,7 @@ pub struct Args {
     )]
     pub connections: u32,
     /// After SIGTERM, give open transactions this long to finish
-    #[arg(long, value_name = "TIME", env = "KV_SQL_SHUTDOWN_TIMEOUT", value_parser = spelling::duration, default_value = "10s")]
+    #[arg(long, value_name = "TIME", env = "KV_SQL_SHUTDOWN_TIMEOUT", value_parser = user_input::duration, default_value = "10s")]
     pub shutdown_timeout: Duration,
     /// What to log: error, warn, info or debug
     #[arg(long, value_name = "LEVEL", env = "KV_SQL_LOG_LEVEL", default_value = "info")]
@@ -131,7 +131,7 @@ impl Args {
         if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
             return builder;
         }
-        let mut tls = client::Tls::new();
+        let mut tls = kvcluster::Tls::new();
         if let Some(file) = ca_file {
             tls = tls.authorities(file);
         }
@@ -146,7 +146,7 @@ impl Args {
 }
 
 fn endpoints(text: &str) -> Result<Endpoints, String> {
-    let addresses = spelling::list(text).flat_map(str::split_whitespace).map(spelling::address);
+    let addresses = user_input::list(text).flat_map(str::split_whitespace).map(user_input::address);
     match addresses.map(|address| address.map(str::to_owned)).collect::<Result<Vec<_>, _>>() {
         // A shell variable may not be set, and the default may be another cluster.
         Ok(list) if list.is_empty() => Err("name a node as host:port".to_owned()),

@@ -33,9 +33,9 @@ pub enum Failure {
         "cannot reach the cluster: {0}\nStart one with `kv-node dev`, or name its nodes with --endpoints. If it \
          requires TLS, add --tls-ca-file, --tls-cert-file and --tls-key-file."
     )]
-    Unreachable(Box<client::Error>),
+    Unreachable(Box<kvcluster::Error>),
     #[error("cannot connect to the cluster: {0}")]
-    Refused(Box<client::Error>),
+    Refused(Box<kvcluster::Error>),
     #[error("cannot read the catalog: {}\n{}", .0.message, .0.hint.as_deref().unwrap_or(CATALOG_HINT))]
     Catalog(sql_types::Error),
     #[error(transparent)]
@@ -45,8 +45,8 @@ pub enum Failure {
 const CATALOG_HINT: &str = "The keys that begin with \\xffsql/ belong to kv-sql. Use the version that wrote them, or \
                             restore them from a backup.";
 
-impl From<client::Error> for Failure {
-    fn from(error: client::Error) -> Self {
+impl From<kvcluster::Error> for Failure {
+    fn from(error: kvcluster::Error) -> Self {
         if error.unavailable() { Self::Unreachable(error.into()) } else { Self::Refused(error.into()) }
     }
 }

@@ -48,7 +48,7 @@ fn main() -> ExitCode {
         }
     };
     tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::new(spelling::log_filter(&args.log_level)))
+        .with_env_filter(EnvFilter::new(user_input::log_filter(&args.log_level)))
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .log_internal_errors(false)

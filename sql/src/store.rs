@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Client, Consistency, Scan, Test, WriteResponse};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
+use kvcluster::{Client, Consistency, Scan, Test, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
     Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large,
@@ -105,7 +105,7 @@ impl Store for ClusterStore {
         Box::pin(async move {
             let id = self.client.cluster().await.map_err(sql_error)?.cluster_id;
             // A node that has yet to join has none, and another node may answer next time.
-            if id.is_empty() { Err(sql_error(client::Error::NoLeader)) } else { Ok(id) }
+            if id.is_empty() { Err(sql_error(kvcluster::Error::NoLeader)) } else { Ok(id) }
         })
     }
 
@@ -158,13 +158,14 @@ impl Store for ClusterStore {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
-        let write = conditions.into_iter().fold(client::Write::new(), |write, condition| match condition {
-            Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
-            Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
-            Condition::Exists(key) => write.when(key, Test::Exists),
-            Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
-            Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
-        });
+        let write =
+            conditions.into_iter().fold(kvcluster::Write::new(), |write, condition| match condition {
+                Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
+                Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
+                Condition::Exists(key) => write.when(key, Test::Exists),
+                Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
+                Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
+            });
         let write = changes.into_iter().fold(write, |write, (key, value)| match value {
             Some(value) => write.put(key, value),
             None => write.delete(key),
@@ -182,11 +183,11 @@ impl Store for ClusterStore {
                     }
                     Ok(outcome(&answer))
                 }
-                Err(client::Error::TooLarge { what, limit, .. }) if COUNTS.contains(&&*what) => {
+                Err(kvcluster::Error::TooLarge { what, limit, .. }) if COUNTS.contains(&&*what) => {
                     self.learn_limit(limit, count)
                 }
-                Err(client::Error::Conflict { .. }) => Ok(Outcome::Rejected),
-                Err(client::Error::CommitUnknown { write, .. }) => {
+                Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
+                Err(kvcluster::Error::CommitUnknown { write, .. }) => {
                     Ok(Outcome::Unknown(Some(write.to_string())))
                 }
                 Err(error) if error.outcome_unknown() => Ok(Outcome::Unknown(None)),
@@ -199,8 +200,8 @@ impl Store for ClusterStore {
         Box::pin(async move {
             match self.client.settle(write.parse().map_err(sql_error)?).await {
                 Ok(Some(answer)) => Ok(outcome(&answer)),
-                Ok(None) | Err(client::Error::Conflict { .. }) => Ok(Outcome::Rejected),
-                Err(client::Error::SessionExpired | client::Error::AlreadyAcknowledged) => {
+                Ok(None) | Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
+                Err(kvcluster::Error::SessionExpired | kvcluster::Error::AlreadyAcknowledged) => {
                     Ok(Outcome::Unknown(None))
                 }
                 Err(error) => Err(sql_error(error)),
@@ -216,7 +217,7 @@ impl Store for ClusterStore {
         let (client, mut task) = (self.client.clone(), JoinSet::new());
         task.spawn(async move {
             tokio::time::sleep(HOLD_DELAY).await;
-            while !matches!(client.hold(timestamp, HOLD_TIME).await, Err(client::Error::TooOld { .. })) {
+            while !matches!(client.hold(timestamp, HOLD_TIME).await, Err(kvcluster::Error::TooOld { .. })) {
                 tokio::time::sleep(HOLD_TIME / 3).await;
             }
         });
@@ -255,8 +256,8 @@ impl Store for ClusterStore {
     }
 }
 
-fn to_client(Priority { age, id }: Priority) -> client::Priority {
-    client::Priority { age, id }
+fn to_client(Priority { age, id }: Priority) -> kvcluster::Priority {
+    kvcluster::Priority { age, id }
 }
 
 fn outcome(answer: &WriteResponse) -> Outcome {
@@ -265,25 +266,25 @@ fn outcome(answer: &WriteResponse) -> Outcome {
 
 /// Converts the error of a call that has changed nothing. Its class is never 08 or 57, after which pools close the
 /// connection.
-fn sql_error(error: client::Error) -> Error {
+fn sql_error(error: kvcluster::Error) -> Error {
     match error {
-        client::Error::Conflict { .. } => conflict(),
-        client::Error::TooOld { .. } => {
+        kvcluster::Error::Conflict { .. } => conflict(),
+        kvcluster::Error::TooOld { .. } => {
             conflict().with_detail("The transaction is older than the versions that the cluster keeps.")
         }
-        client::Error::NeedsUpgrade { .. } | client::Error::SpansRanges { .. } => {
+        kvcluster::Error::NeedsUpgrade { .. } | kvcluster::Error::SpansRanges { .. } => {
             error!(SYSTEM_ERROR, "the cluster is too old for SQL: {error}").with_hint("Upgrade all nodes.")
         }
-        client::Error::TooLarge { what, size, limit } => too_large(format!(
+        kvcluster::Error::TooLarge { what, size, limit } => too_large(format!(
             "The cluster refused it, because {what} is {size} and the limit is {limit}. The rows that a transaction \
              scans count too, if it writes anything."
         )),
-        client::Error::DiskReserve { .. } => {
+        kvcluster::Error::DiskReserve { .. } => {
             error!(DISK_FULL, "{error}").with_hint("Add disk space to the nodes, or free some with DROP, TRUNCATE or DELETE. If a DELETE is refused, delete fewer rows at a time.")
         }
-        client::Error::Denied { .. } => error!(INSUFFICIENT_PRIVILEGE, "the cluster refuses kv-sql: {error}")
+        kvcluster::Error::Denied { .. } => error!(INSUFFICIENT_PRIVILEGE, "the cluster refuses kv-sql: {error}")
             .with_hint("Grant kv-sql the rights to read and write the keys with the prefix \\xffsql/."),
-        client::Error::Busy { .. } => {
+        kvcluster::Error::Busy { .. } => {
             error!(INSUFFICIENT_RESOURCES, "{error}").with_detail("Nothing was changed.")
         }
         error if error.unavailable() => error!(SYSTEM_ERROR, "the cluster is unavailable: {error}")
@@ -300,12 +301,12 @@ mod tests {
     #[test]
     fn only_conflicts_and_old_snapshots_are_replayed() {
         let errors = [
-            client::Error::TooOld { oldest: 1 },
-            client::Error::TooLarge { what: "the request".into(), size: 2, limit: 1 },
-            client::Error::DiskReserve { nodes: vec![1] },
-            client::Error::Denied { message: String::new() },
-            client::Error::Busy { retry_after: Duration::ZERO },
-            client::Error::NoLeader,
+            kvcluster::Error::TooOld { oldest: 1 },
+            kvcluster::Error::TooLarge { what: "the request".into(), size: 2, limit: 1 },
+            kvcluster::Error::DiskReserve { nodes: vec![1] },
+            kvcluster::Error::Denied { message: String::new() },
+            kvcluster::Error::Busy { retry_after: Duration::ZERO },
+            kvcluster::Error::NoLeader,
         ];
         let states = errors.map(|error| sql_error(error).state.0);
         assert_eq!(states, ["40001", "54000", "53100", "42501", "53000", "58000"]);

@@ -72,13 +72,13 @@ impl Default for Throttle {
 
 impl Throttle {
     /// Runs a read that begins at `key` once there is room for its answer, and repeats it while the node is busy.
-    pub async fn read<T, F: Future<Output = Result<T, client::Error>>>(
+    pub async fn read<T, F: Future<Output = Result<T, kvcluster::Error>>>(
         &self,
         key: &[u8],
         extent: Extent,
         read: impl Fn() -> F,
         size_of: fn(&T) -> usize,
-    ) -> Result<T, client::Error> {
+    ) -> Result<T, kvcluster::Error> {
         // Signs of life and the catalog never wait for rows.
         let lane = keys::storage_prefix_of(key).map(|index| self.lane(index, extent));
         let (mut least, mut refused) = (0, None);
@@ -90,7 +90,7 @@ impl Throttle {
             };
             match (&result, lane) {
                 (Ok(answer), Some(lane)) => lane.learn(size_of(answer)),
-                (Err(client::Error::Busy { .. }), _)
+                (Err(kvcluster::Error::Busy { .. }), _)
                     if refused.get_or_insert_with(Instant::now).elapsed() < BUSY_TIME =>
                 {
                     least = CAUTIOUS_BYTES;
@@ -152,7 +152,7 @@ mod tests {
         }
         let never = || async {
             sent.set(sent.get() + 1);
-            pending::<Result<usize, client::Error>>().await
+            pending::<Result<usize, kvcluster::Error>>().await
         };
         let mut reads = pin!(join_all((0..20).map(|_| throttle.read(&stuck, Extent::Key, never, |_| 0))));
         tokio::task::yield_now().await;

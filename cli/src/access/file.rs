@@ -115,7 +115,7 @@ pub fn access_name(mode: AccessMode) -> &'static str {
 
 fn token_seconds(text: &str) -> Result<u32, Failure> {
     let wrong = |right: &str| Failure::Usage(format!("maxTokenLifetime is {text:?}: {right}"));
-    match spelling::duration(text).map_err(|right| wrong(&right.to_string()))?.as_secs() {
+    match user_input::duration(text).map_err(|right| wrong(&right.to_string()))?.as_secs() {
         0 => Err(wrong("use at least 1s, or null for no limit")),
         seconds => Ok(u32::try_from(seconds).unwrap_or(u32::MAX)),
     }
@@ -126,7 +126,7 @@ pub fn read(path: &Path) -> Result<Changes, Failure> {
     let content = contents(path)?;
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
     let text = charset::decode(&content).map_err(|error| wrong(error.to_string()))?;
-    let changes = documents(&text).map_err(|error| wrong(spelling::explain_yaml(&text, error)))?;
+    let changes = documents(&text).map_err(|error| wrong(user_input::explain_yaml(&text, error)))?;
     changes.applied_to(Policy::default()).map_err(|error| wrong(error.to_string()))?;
     Ok(changes)
 }

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use client::{status_detail, status_message};
+use kvcluster::{status_detail, status_message};
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::security_client::SecurityClient;
@@ -195,7 +195,7 @@ pub fn refusal(status: Status) -> Failure {
     let message = status_message(&status);
     match status.code() {
         _ if is_unanswered(&status) => Failure::Unavailable(message),
-        Code::PermissionDenied | Code::Unauthenticated => client::Error::Denied { message }.into(),
+        Code::PermissionDenied | Code::Unauthenticated => kvcluster::Error::Denied { message }.into(),
         _ => Failure::Refused(message),
     }
 }

@@ -86,7 +86,7 @@ impl From<Error> for Failure {
 /// Passes the failure of a call to the cluster through the library.
 pub fn of_cluster(failure: impl Into<Failure>) -> Error {
     match failure.into() {
-        Failure::Call(client::Error::TooOld { .. }) => Error::TooOld,
+        Failure::Call(kvcluster::Error::TooOld { .. }) => Error::TooOld,
         failure => Error::Cluster(Box::new(failure)),
     }
 }

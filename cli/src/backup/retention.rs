@@ -30,7 +30,7 @@ pub fn keep_for(text: &str) -> Result<Duration, &'static str> {
     let whole =
         count.parse::<u32>().ok().zip(unit).map(|(count, (_, unit))| Duration::from_secs(unit) * count);
     // Beside hours, as in 1h30m or 720h0m0s, `m` can only be minutes.
-    let mixed = || spelling::duration(&text).ok().filter(|_| text.contains('h'));
+    let mixed = || user_input::duration(&text).ok().filter(|_| text.contains('h'));
     whole.or_else(mixed).filter(|time| time.as_secs() >= HOUR).ok_or(
         "use at least one hour, in hours, days or weeks, as in 12h, 30d or 8w. Give months and years in days: \
          m could also mean minutes",

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use certificates::{Folder, Purpose, files};
-use client::Tls;
+use kvcluster::Tls;
 use tempfile::TempDir;
 
 use crate::failure::Failure;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use backup::worker::{About, Cluster, Page};
 use backup::{Error, Time};
 use bytes::Bytes;
-use client::{Client, Consistency, Scan};
+use kvcluster::{Client, Consistency, Scan};
 use proto::admin::v1::bookmarks_client::BookmarksClient;
 use proto::admin::v1::{
     Bookmark, DescribeEtcdResponse, EtcdPage, GetPolicyRequest, KeySpan, ReadEtcdChangesResponse,

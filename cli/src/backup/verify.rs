@@ -8,11 +8,11 @@ use backup::storage::Storage;
 use backup::{Chain, Piece, Time};
 use bytes::Bytes;
 use clap::{Args as ClapArgs, ValueHint};
-use client::{Client, Scan};
-use founding::{Digest, Keys};
 use indicatif::ProgressBar;
+use kvcluster::{Client, Scan};
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{Manifest, Span, Verification};
+use recovery::{Digest, Keys};
 
 use super::etcd::Keyspace;
 use super::place::PlaceArgs;

@@ -1,9 +1,9 @@
 //! The steps that give the nodes of a founding their rows, and that make them prove it.
 
-use founding::Digest;
 use futures_util::future::try_join_all;
 use proto::admin::v1::{LoadRequest, PrepareRequest, PrepareResponse};
 use proto::backup::v1::Row;
+use recovery::Digest;
 use tonic::{Code, Response};
 
 use super::{Founder, Founders};

@@ -8,9 +8,9 @@ pub use load::ATTEMPTS;
 pub use node::Founder;
 
 use backup::worker::MAX_CLOCK_SKEW;
-use founding::plan::Beginning;
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::{BeginFoundingRequest, FoundingPlan, NodeState, OpenRequest};
+use recovery::plan::Beginning;
 
 use crate::admin::call::patiently;
 use crate::channel::Dialer;

@@ -68,7 +68,7 @@ impl Running {
     }
 
     /// Lets the command run for as long as the lock is sure to be held.
-    pub fn extend(&mut self, lock: &client::Lock) {
+    pub fn extend(&mut self, lock: &kvcluster::Lock) {
         // The clock is read first, so that a pause of this process can only shorten the time.
         self.tell(&Message::HeldUntil(guard::now() + lock.remaining()));
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
-use client::{Client, Error};
+use kvcluster::{Client, Error};
 use tokio::time::sleep;
 
 use crate::args::Connection;
@@ -48,7 +48,7 @@ pub struct Lock {
     #[arg(long, value_parser = values::ttl, default_value = "10s")]
     ttl: Duration,
     /// Give up if the lock is still taken after this time; 0s does not wait. By default, there is no limit
-    #[arg(long, value_name = "DURATION", value_parser = spelling::duration)]
+    #[arg(long, value_name = "DURATION", value_parser = user_input::duration)]
     wait: Option<Duration>,
     /// The value of the key, which tells others who holds the lock; by default, the host and the process id
     #[arg(long)]
@@ -100,7 +100,7 @@ async fn acquire(
     key: Bytes,
     value: Bytes,
     args: &Lock,
-) -> Result<Option<client::Lock>, Failure> {
+) -> Result<Option<kvcluster::Lock>, Failure> {
     if let Some(lock) = client.try_lock(key.clone(), value.clone(), args.ttl).await.map_err(not_acquired)? {
         return Ok(Some(lock));
     }
@@ -129,7 +129,7 @@ async fn acquire(
 /// Waits until the command has ended, and returns its exit code. Stops it if the lock is lost.
 async fn supervise(
     mut running: Running,
-    lock: &client::Lock,
+    lock: &kvcluster::Lock,
     signals: &mut Signals,
 ) -> Result<ExitCode, Failure> {
     loop {

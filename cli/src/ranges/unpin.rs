@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args as ClapArgs;
-use client::Scan;
+use kvcluster::Scan;
 use proto::admin::v1::UnpinRangeRequest;
 
 use super::call::Nodes;

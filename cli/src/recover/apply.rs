@@ -1,10 +1,10 @@
 //! Carries out a recovery.
 
 use clap::Args as ClapArgs;
-use founding::plan::{Beginning, is_recovery};
-use founding::recovery::Assessment;
 use futures_util::future::try_join_all;
 use proto::admin::v1::FoundingPlan;
+use recovery::plan::{Beginning, is_recovery};
+use recovery::recovery::Assessment;
 
 use super::prepare::prepare;
 use super::report;

@@ -1,9 +1,9 @@
 //! Prepares the survivors. Each has its own ranges, but all get the etcd keyspace from the one with the newest copy.
 
 use bytes::Bytes;
-use founding::Digest;
 use futures_util::future::try_join_all;
 use proto::admin::v1::{PrepareRequest, PrepareResponse, ReadEtcdRequest};
+use recovery::Digest;
 
 use crate::failure::Failure;
 use crate::founders::{ATTEMPTS, Founders};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use backup::Time;
-use founding::recovery::{Assessment, Condition, Span};
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::Row;
+use recovery::recovery::{Assessment, Condition, Span};
 use serde_json::Value;
 
 use crate::bytes::quoted;

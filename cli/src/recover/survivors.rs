@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use founding::recovery::{self, Assessment};
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::NodeState;
+use recovery::recovery::{self, Assessment};
 
 use crate::channel::Dialer;
 use crate::failure::Failure;

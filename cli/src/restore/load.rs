@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use backup::Piece;
 use backup::storage::Storage;
 use bytes::Bytes;
-use founding::{Digest, plan};
 use futures_util::future::{try_join, try_join_all};
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use proto::admin::v1::{LoadRequest, PrepareRequest};
 use proto::backup::v1::Row;
+use recovery::{Digest, plan};
 use tokio::sync::mpsc;
 
 use crate::failure::Failure;

@@ -3,12 +3,12 @@
 use backup::storage::Storage;
 use backup::{At, Chain, Choice, Piece, Time};
 use bytes::Bytes;
-use founding::Keys;
-use founding::plan::{self, is_recovery};
-use founding::restore::Source;
 use indicatif::{HumanBytes, ProgressBar};
 use proto::admin::v1::{self as pb, FoundingPlan, KeySpan, NodeState, Origin, PlannedRange};
 use proto::backup::v1::File;
+use recovery::Keys;
+use recovery::plan::{self, is_recovery};
+use recovery::restore::Source;
 
 use super::load::load;
 use super::{RestoreArgs, policy, state};
@@ -80,7 +80,7 @@ pub(super) async fn restore(
             let policy = policy::stored(policy, &nodes)?;
             let source =
                 Source { highest_timestamp, etcd_revision, policy, ..source(&chain, &KeySpan::default()) };
-            let plan = founding::restore::plan(&beginning, source, members(&nodes, &args.nodes)?);
+            let plan = recovery::restore::plan(&beginning, source, members(&nodes, &args.nodes)?);
             let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
             let founders = Founders::of(plan, &mut nodes, &dialer).await?;
             check_space(&founders, &chain)?;
@@ -123,7 +123,7 @@ pub async fn restore_trial(
     check_empty(&nodes)?;
     let source = Source { policy: policy::of_trial(&nodes)?, ..source(chain, keys) };
     // The cluster of a trial is thrown away, so no node has to confirm its time.
-    let plan = founding::restore::plan(&beginning(&[], None)?, source, members(&nodes, &[])?);
+    let plan = recovery::restore::plan(&beginning(&[], None)?, source, members(&nodes, &[])?);
     let mut founders =
         Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
     check_space(&founders, chain)?;

@@ -4,7 +4,7 @@ use backup::Error;
 use backup::import::{Change, Import, Target};
 use backup::storage::Storage;
 use bytes::Bytes;
-use client::{Client, Scan, Test, Write};
+use kvcluster::{Client, Scan, Test, Write};
 use proto::admin::v1::KeySpan;
 
 use super::{RestoreArgs, state};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Client, Error};
+use kvcluster::{Client, Error};
 use tokio::time::sleep;
 
 use crate::output::tell;

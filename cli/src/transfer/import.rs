@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{Client, Error, Scan, Test, Write};
 use indicatif::ProgressBar;
+use kvcluster::{Client, Error, Scan, Test, Write};
 
 use super::DEADLINE;
 use super::files::{Reader, Row};

@@ -10,10 +10,10 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{Client, Scan};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use indicatif::ProgressBar;
+use kvcluster::{Client, Scan};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 

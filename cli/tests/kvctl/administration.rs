@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use client::{Client, Write};
+use kvcluster::{Client, Write};
 use testing::{Cluster, NodeProcess, Options, wait_until, wait_within};
 
 use crate::{Printed, begin, end, healthy, kvctl};

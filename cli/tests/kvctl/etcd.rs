@@ -1,5 +1,5 @@
-use etcd_api::etcdserverpb::{DeleteRangeRequest, LeaseLeasesRequest, LeaseRevokeRequest, RangeRequest};
-use etcd_api::mvccpb::KeyValue;
+use etcd_proto::etcdserverpb::{DeleteRangeRequest, LeaseLeasesRequest, LeaseRevokeRequest, RangeRequest};
+use etcd_proto::mvccpb::KeyValue;
 use proto::admin::v1::bookmarks_client::BookmarksClient;
 use proto::admin::v1::etcd_data_client::EtcdDataClient;
 use proto::admin::v1::import_etcd_request::{Begin, Step};

@@ -1,9 +1,9 @@
-use founding::plan::Beginning;
-use founding::recovery::assess;
 use proto::admin::v1::{
     BeginFoundingRequest, HaltRequest, NodeState, OpenRequest, PrepareRequest, Range, ReleaseRequest,
     SurveyRequest,
 };
+use recovery::plan::Beginning;
+use recovery::recovery::assess;
 use serde_json::Value;
 use testing::{Cluster, NodeProcess, Options, wait_until};
 

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use client::{Client, Error};
+use kvcluster::{Client, Error};
 use testing::{Cluster, Options, wait_until};
 
 use crate::{begin, end, kvctl, kvctl_with};

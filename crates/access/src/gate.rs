@@ -7,8 +7,8 @@ use proto::admin::v1::{AccessMode, MemberTls, Policy, StoredPolicy, TlsMode};
 use proto::v1::batch_item::Request;
 
 use crate::caller::Caller;
-use crate::canary::{Canary, planted};
 use crate::method::Audience;
+use crate::mutant::{Mutant, planted};
 use crate::need::{self, Need};
 use crate::refusal::{Missing, Refusal};
 use crate::rules::Rules;
@@ -65,7 +65,7 @@ impl Gate {
     pub fn member_tls(&self) -> MemberTls {
         let Standing { is_certified, requires_tls, called_with_tls, .. } = self.standing;
         let is_unclaimed =
-            self.standing.started_unclaimed && !self.has_known_policy() && !planted(Canary::StrangerClaims);
+            self.standing.started_unclaimed && !self.has_known_policy() && !planted(Mutant::StrangerClaims);
         if is_certified && (requires_tls || is_unclaimed) || self.presets() != Presets::default() {
             return MemberTls::Only;
         }
@@ -108,8 +108,8 @@ impl Gate {
     pub fn knows_rules(&self, now: Duration) -> bool {
         match self.standing.confirmed {
             _ if self.presets().access_enforced && !self.rules.is_set() => false,
-            None => !(self.standing.is_certified || self.enforces()) || planted(Canary::UnconfirmedRulesUsed),
-            Some(at) => !self.enforces() || now < at + CONFIRMED_FOR || planted(Canary::OldRulesStayInUse),
+            None => !(self.standing.is_certified || self.enforces()) || planted(Mutant::UnconfirmedRulesUsed),
+            Some(at) => !self.enforces() || now < at + CONFIRMED_FOR || planted(Mutant::OldRulesStayInUse),
         }
     }
 
@@ -125,7 +125,7 @@ impl Gate {
         now: i64,
     ) -> Result<Caller, Refusal> {
         let holder = match origin {
-            Origin::Plain(_) if !planted(Canary::PlainTokenAccepted) => Err(TokenError::Plain),
+            Origin::Plain(_) if !planted(Mutant::PlainTokenAccepted) => Err(TokenError::Plain),
             _ => last.holder(&self.rules, authorization, now),
         };
         // Clusters that never had an access mode keep accepting calls with a header that is meant for a proxy.
@@ -165,13 +165,13 @@ impl Gate {
 
     fn admit_member(&self, caller: &Caller) -> Result<(), Refusal> {
         let Caller::Member(node) = caller else { return Err(Refusal::NotMember(caller.clone())) };
-        let is_removed = self.standing.roster.has_removed(*node) && !planted(Canary::RemovedMemberAccepted);
+        let is_removed = self.standing.roster.has_removed(*node) && !planted(Mutant::RemovedMemberAccepted);
         if is_removed { Err(Refusal::Removed(*node)) } else { Ok(()) }
     }
 
     /// The modes are about keys. A node that can tell its callers apart lets no stranger administer in any mode.
     fn admit_administrator(&self, caller: &Caller, now: Duration) -> Verdict {
-        let is_guarded = self.standing.is_certified && !planted(Canary::StrangerAdministers);
+        let is_guarded = self.standing.is_certified && !planted(Mutant::StrangerAdministers);
         match caller {
             _ if !is_guarded && self.accepts_plain(Port::Peer) => self.admit_by_mode(caller),
             Caller::Client(_) if !self.knows_rules(now) => Err(Refusal::RulesUnknown),
@@ -208,7 +208,7 @@ impl Gate {
     /// # Errors
     /// The caller has lost the right.
     pub fn check_response(&self, caller: &Caller, request: &Request) -> Result<(), Refusal> {
-        if planted(Canary::WatchOutlivesGrant) { Ok(()) } else { self.check(caller, request).map(drop) }
+        if planted(Mutant::WatchOutlivesGrant) { Ok(()) } else { self.check(caller, request).map(drop) }
     }
 
     /// Checks a request that a member has forwarded for the caller `name`, and returns that caller. The member has
@@ -222,13 +222,13 @@ impl Gate {
         }
         let caller = match Caller::named(name) {
             Some(caller) => caller,
-            None if self.enforces() && !planted(Canary::NamelessIsAnonymous) => {
+            None if self.enforces() && !planted(Mutant::NamelessIsAnonymous) => {
                 return Err(Refusal::Nameless);
             }
             // Version 0.1.0 sends no names.
             None => Caller::Anonymous,
         };
-        if !planted(Canary::ForwardedUnchecked) {
+        if !planted(Mutant::ForwardedUnchecked) {
             self.check(&caller, request)?;
         }
         Ok(caller)

@@ -10,9 +10,9 @@
 //! rules are up to date. [`stage`] decides when members start and stop using TLS.
 
 mod caller;
-pub mod canary;
 mod gate;
 mod method;
+pub mod mutant;
 mod need;
 mod policy;
 mod refusal;

@@ -5,7 +5,7 @@ use proto::v1::batch_item::Request;
 use proto::v1::condition::Test;
 use proto::v1::operation::Kind;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// A right that a call needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,7 +53,7 @@ fn on_keys<'a>(verb: Verb, key: &'a [u8], end: Option<&'a [u8]>) -> Need<'a> {
 pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), E>) -> Result<(), E> {
     // A condition that fails returns the value of its key, or names a key of its span.
     let condition = |key: &[u8], end: Option<&[u8]>| {
-        if planted(Canary::ConditionUnchecked) { Ok(()) } else { check(on_keys(Verb::Read, key, end)) }
+        if planted(Mutant::ConditionUnchecked) { Ok(()) } else { check(on_keys(Verb::Read, key, end)) }
     };
     match request {
         Request::Get(get) => check(Need::Key(Verb::Read, &get.key)),

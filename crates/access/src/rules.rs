@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proto::admin::v1::{AccessMode, MemberTls, Policy, StoredPolicy, Verb};
 
 use crate::caller::{ANONYMOUS, Caller};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::need::Need;
 use crate::spans::Spans;
 use crate::stage;
@@ -107,7 +107,7 @@ impl Rules {
             Need::Key(verb, key) => around(verb, key)?.0,
             Need::Range(verb, mut start, end) => loop {
                 let (at, span) = around(verb, start)?;
-                match span.end.as_deref().filter(|_| !planted(Canary::RangeEndsOutside)) {
+                match span.end.as_deref().filter(|_| !planted(Mutant::RangeEndsOutside)) {
                     Some(next) if next > start && (end.is_empty() || next < end) => start = next,
                     _ => break at,
                 }

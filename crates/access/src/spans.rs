@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// The keys with one prefix.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl Spans {
         let after = self.0.partition_point(|span| span.prefix[..] <= *key);
         let span = self.0.get(after.checked_sub(1)?)?;
         let as_text = || String::from_utf8_lossy(key).starts_with(&*String::from_utf8_lossy(&span.prefix));
-        (key.starts_with(&span.prefix) || planted(Canary::PrefixAsText) && as_text()).then_some(span)
+        (key.starts_with(&span.prefix) || planted(Mutant::PrefixAsText) && as_text()).then_some(span)
     }
 
     /// Returns the lowest key of any span that is not below `from`.

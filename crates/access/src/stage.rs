@@ -10,7 +10,7 @@
 
 use proto::admin::v1::{AccessMode, MemberTls, Policy, SecurityStatus, TlsMode};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::rules::Rules;
 
 /// Returns whether a policy requires TLS or enforces access. Both take effect only at the stage `Only`.
@@ -39,7 +39,7 @@ pub fn next(rules: &Rules) -> Option<MemberTls> {
 /// Returns why a member holds up the next stage, as the rest of a sentence about it. `report` is its answer over TLS.
 #[must_use]
 pub fn obstacle(rules: &Rules, report: Result<&SecurityStatus, &str>) -> Option<String> {
-    if rules.member_tls() == MemberTls::Only || planted(Canary::StageWithoutMembers) {
+    if rules.member_tls() == MemberTls::Only || planted(Mutant::StageWithoutMembers) {
         return None;
     }
     match report {

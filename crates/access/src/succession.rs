@@ -3,7 +3,7 @@
 use prost::Message;
 use proto::admin::v1::{FormerTokenIssuer, Policy, TokenIssuer};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::policy::MAX_BYTES;
 use crate::token::public_keys;
 
@@ -40,7 +40,7 @@ fn former_issuers(
     // A key that an issuer gives up may have leaked, so it must not live on under an earlier name.
     let (mut withdrawn, kept) = (public_keys(old), public_keys(new));
     let is_same_signer = old.issuer == new.issuer || withdrawn.iter().any(|key| kept.contains(key));
-    withdrawn.retain(|key| is_same_signer && !kept.contains(key) && !planted(Canary::WithdrawnKeyInherited));
+    withdrawn.retain(|key| is_same_signer && !kept.contains(key) && !planted(Mutant::WithdrawnKeyInherited));
     let stays = |former: &FormerTokenIssuer| {
         let is_sound =
             |one: &TokenIssuer| !is_new(one) && !public_keys(one).iter().any(|key| withdrawn.contains(key));

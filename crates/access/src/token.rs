@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::caller::{Caller, SERVICE_ACCOUNT};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::rules::Rules;
 
 /// A token is accepted this many seconds before it becomes valid, because the issuer's clock may be ahead.
@@ -173,7 +173,7 @@ impl Verifier {
         if iss != self.issuer {
             return Err(TokenError::Forged);
         }
-        if !is_for_us && !planted(Canary::AudienceIgnored) {
+        if !is_for_us && !planted(Mutant::AudienceIgnored) {
             return Err(TokenError::Audience(self.audience.clone()));
         }
         if now >= exp || now.saturating_add(EARLY_SECONDS) < nbf {
@@ -230,7 +230,7 @@ impl Issuers {
             return verdict;
         }
         let trusted =
-            self.former.iter().filter(|(_, until)| now < *until || planted(Canary::FormerIssuerStays));
+            self.former.iter().filter(|(_, until)| now < *until || planted(Mutant::FormerIssuerStays));
         let mut verdicts = trusted.map(|(former, until)| {
             let verdict = former.verify(authorization, self.max_seconds, now);
             verdict.map(|(caller, expires)| (caller, expires.min(*until)))
@@ -262,8 +262,8 @@ impl LastToken {
     ) -> Result<Caller, TokenError> {
         if let Some(last) = &self.0
             && is_same(&last.authorization, authorization)
-            && (last.version == rules.version() || planted(Canary::WithdrawnKeyCached))
-            && (now < last.expires || planted(Canary::ExpiredTokenCached))
+            && (last.version == rules.version() || planted(Mutant::WithdrawnKeyCached))
+            && (now < last.expires || planted(Mutant::ExpiredTokenCached))
         {
             return Ok(last.caller.clone());
         }

@@ -1,9 +1,9 @@
 //! The layers that give the state at one timestamp, and their files.
 
-use founding::Keys;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{File, Manifest, Span};
+use recovery::Keys;
 
 use crate::storage::{AT_ONCE, Storage};
 use crate::{Error, Layer};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use founding::time;
+use recovery::time;
 
 use crate::lineage::Lineage;
 use crate::storage::Storage;

@@ -9,7 +9,7 @@ use proto::admin::v1::KeySpan;
 use proto::backup::v1::Row;
 use proto::sql;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::Storage;
 use crate::{At, Chain, Choice, Error, Piece};
 
@@ -129,7 +129,7 @@ impl<'a, T: Target> Import<'a, T> {
         let (layer, base) = (chain.end_id().to_owned(), chain.base.layer.clone());
         let mut progress =
             Progress { layer, timestamp: chain.timestamp, prefix: self.prefix.clone(), file, base };
-        if self.resumed.is_none() || !planted(Canary::DeadWorkerWrites) {
+        if self.resumed.is_none() || !planted(Mutant::DeadWorkerWrites) {
             self.record(Some(&progress)).await?;
         }
         for piece in &pieces {
@@ -141,7 +141,7 @@ impl<'a, T: Target> Import<'a, T> {
                 self.write(newest.filter_map(|row| self.change_for(row)).inspect(|_| changes += 1)).await?;
             }
             progress.file.clone_from(&piece.file.name);
-            if !planted(Canary::DeadWorkerWrites) {
+            if !planted(Mutant::DeadWorkerWrites) {
                 self.record(Some(&progress)).await?;
             }
             advance(piece.file.row_bytes);

@@ -15,7 +15,6 @@
 //!   storage    the objects in a bucket or a folder, and their format
 //! ```
 
-pub mod canary;
 mod catalog;
 mod chain;
 mod choice;
@@ -24,6 +23,7 @@ mod etcd;
 pub mod import;
 mod layer;
 mod lineage;
+pub mod mutant;
 mod parts;
 pub mod retention;
 pub mod storage;

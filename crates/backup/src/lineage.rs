@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use proto::admin::v1::Origin;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::worker::MAX_CLOCK_SKEW;
 use crate::{Catalog, Layer};
 
@@ -94,9 +94,9 @@ impl<'a> Lineage<'a> {
             let skew = if is_recovery { MAX_CLOCK_SKEW } else { 0 };
             let silence = if heir.name.is_empty() && !is_recovery { UNNAMED_SILENCE } else { silence };
             *id != cluster_id
-                && (life.name == heir.name || planted(Canary::CopyReplacesSource))
+                && (life.name == heir.name || planted(Mutant::CopyReplacesSource))
                 && (life.last <= origin.wall_millis.saturating_add(skew)
-                    || planted(Canary::LivingSourceReplaced))
+                    || planted(Mutant::LivingSourceReplaced))
                 && heir.last.saturating_sub(origin.wall_millis) >= silence
         });
         ended.map(|(id, ..)| id).collect()
@@ -110,7 +110,7 @@ impl<'a> Lineage<'a> {
     /// Returns those of them whose layers now count as its own. Until a source has been silent for long, it may only be
     /// waiting for its next backup.
     pub(crate) fn former_ids(&self, cluster_id: &str) -> Vec<&'a str> {
-        self.ended(cluster_id, if planted(Canary::SourcePrunedAtOnce) { 0 } else { SILENCE })
+        self.ended(cluster_id, if planted(Mutant::SourcePrunedAtOnce) { 0 } else { SILENCE })
     }
 
     /// Returns the cluster with this name that has stored a layer last.

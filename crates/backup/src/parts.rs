@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, stream};
 use proto::backup::v1::Part;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::{AT_ONCE, Storage};
 use crate::{At, Catalog, Choice, Error, Layer, Time};
 
@@ -20,7 +20,7 @@ impl Catalog {
     /// Keeps just the inner parts that the branches depend on: those at whose end another layer begins or ends.
     pub(crate) async fn load_parts_for_branches(&mut self, storage: &Storage) -> Result<(), Error> {
         let mut points = Points::new();
-        for layer in self.layers.iter().filter(|_| !planted(Canary::InnerPartsOmitted)) {
+        for layer in self.layers.iter().filter(|_| !planted(Mutant::InnerPartsOmitted)) {
             let ends = layer.after.into_iter().chain([layer.timestamp]);
             points.entry(layer.cluster_id.clone()).or_default().extend(ends);
         }

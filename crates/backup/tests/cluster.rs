@@ -8,11 +8,11 @@ use backup::storage::Storage;
 use backup::worker::{About, Cluster, Options, Page, Worker};
 use backup::{Error, Time};
 use bytes::Bytes;
-use founding::{Keys as _, time};
 use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, Origin, ReadEtcdChangesResponse};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use recovery::{Keys as _, time};
 
 use crate::Keys;
 use crate::bucket::Faults;

@@ -18,7 +18,7 @@ mod schedules;
 
 use std::collections::BTreeMap;
 
-use backup::canary::{Canary, Planted};
+use backup::mutant::{Mutant, Planted};
 use backup::storage::Storage;
 use backup::{Chain, Error};
 use bytes::Bytes;
@@ -74,8 +74,8 @@ async fn every_restore_equals_the_history() {
 
 #[tokio::test]
 async fn every_planted_bug_is_caught() {
-    for canary in Canary::ALL {
-        let _planted = Planted::new(Some(*canary));
-        println!("{canary:?}: {}", check_all(0..200).await.expect_err(canary.name()));
+    for mutant in Mutant::ALL {
+        let _planted = Planted::new(Some(*mutant));
+        println!("{mutant:?}: {}", check_all(0..200).await.expect_err(mutant.name()));
     }
 }

@@ -7,8 +7,8 @@
 //!   slots   the sorted entries of one node
 //! ```
 
-pub mod canary;
 mod cursor;
+pub mod mutant;
 mod slots;
 mod tree;
 

@@ -2,7 +2,7 @@
 
 use arrayvec::ArrayVec;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Entry, Gap};
 
 /// The most entries in a node. The CPU loads all their cache lines at once.
@@ -73,7 +73,7 @@ impl<E: Entry> Slots<E> {
         let ties = self.slots[lower..].iter().take_while(|(head, _)| *head == wanted).count();
         let is_before = |(_, entry): &(u64, E)| {
             let order = entry.position().cmp(&position);
-            order.is_lt() && !planted(Canary::TiesUnresolved) || order.is_eq() && is_after
+            order.is_lt() && !planted(Mutant::TiesUnresolved) || order.is_eq() && is_after
         };
         lower + self.slots[lower..lower + ties].partition_point(is_before)
     }
@@ -95,7 +95,7 @@ impl<E: Entry> Slots<E> {
 
     /// Takes new heads if these fences share more than the old ones.
     fn narrow(&mut self, mut fences: Fences<E>) {
-        if planted(Canary::PrefixOfEntries) {
+        if planted(Mutant::PrefixOfEntries) {
             fences = Fences { lower: self.entries().next(), upper: self.entries().last() };
         }
         let shared = fences.shared();

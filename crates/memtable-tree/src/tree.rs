@@ -5,7 +5,7 @@ use std::sync::{PoisonError, RwLock};
 
 use arrayvec::ArrayVec;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::slots::{Fences, Slots, WIDTH};
 use crate::{Entry, Gap};
 
@@ -79,7 +79,7 @@ impl<E: Entry> Tree<E> {
                 Node::Leaf(leaf) => {
                     run.clear();
                     run.extend(leaf.entries());
-                    run.extend(fences.upper.filter(|_| !planted(Canary::UpperFenceOmitted)));
+                    run.extend(fences.upper.filter(|_| !planted(Mutant::UpperFenceOmitted)));
                     return leaf.rank(gap);
                 }
                 Node::Inner(inner) => {

@@ -8,7 +8,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use memtable_tree::canary::{Canary, Planted};
+use memtable_tree::mutant::{Mutant, Planted};
 use memtable_tree::{Cursor, Entry, Position, Tree};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -104,9 +104,9 @@ fn the_tree_is_an_ordered_set() {
 
 #[test]
 fn every_planted_bug_is_caught() {
-    for canary in Canary::ALL {
-        let _planted = Planted::new(Some(*canary));
-        println!("{canary:?}: {}", (0..SHAPES).try_for_each(check).expect_err(canary.name()));
+    for mutant in Mutant::ALL {
+        let _planted = Planted::new(Some(*mutant));
+        println!("{mutant:?}: {}", (0..SHAPES).try_for_each(check).expect_err(mutant.name()));
     }
 }
 

@@ -4,7 +4,7 @@
 //! iterators set up a reader for each level, and read a block from every table that has the prefix. A lookup only reads
 //! the tables that may have a newer version than the best one so far, which is usually one.
 
-pub mod canary;
+pub mod mutant;
 
 use std::ffi::c_void;
 use std::slice;

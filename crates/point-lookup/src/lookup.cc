@@ -31,8 +31,8 @@ struct rocksdb_t {
 // The same as in lib.rs.
 using Found = void (*)(void* state, const char* key, size_t key_length, const char* value, size_t value_length);
 
-// The same as in canary.rs.
-enum class Canary : uint8_t {
+// The same as in mutant.rs.
+enum class Mutant : uint8_t {
   kStopsAtFirstTable,
   kOneTablePerLevel,
   kOlderEntryWins,
@@ -47,7 +47,7 @@ enum class Canary : uint8_t {
   kSkippedTableStaysClosed,
 };
 
-extern "C" bool point_lookup_planted(Canary canary);
+extern "C" bool point_lookup_planted(Mutant mutant);
 
 namespace {
 
@@ -57,9 +57,9 @@ using rocksdb::FdWithKeyRange;
 using rocksdb::Slice;
 using Iterator = rocksdb::ScopedArenaPtr<rocksdb::InternalIterator>;
 
-bool Planted([[maybe_unused]] Canary canary) {
-#ifdef CANARY
-  return point_lookup_planted(canary);
+bool Planted([[maybe_unused]] Mutant mutant) {
+#ifdef MUTANT
+  return point_lookup_planted(mutant);
 #else
   return false;
 #endif
@@ -101,16 +101,16 @@ class Lookup {
         prefixes_(state.mutable_cf_options.prefix_extractor.get()),
         key_(key),
         prefix_(prefixes_->Transform(key)),
-        snapshot_(Planted(Canary::kSnapshotIgnored) ? rocksdb::kMaxSequenceNumber : snapshot),
+        snapshot_(Planted(Mutant::kSnapshotIgnored) ? rocksdb::kMaxSequenceNumber : snapshot),
         target_(key, snapshot_),
         removed_spans_(&state.cfd->internal_comparator(), snapshot_) {}
 
   bool Run(Found found, void* state) {
     if (!SearchMemtables() || (!HasValue() && !SearchLevels())) return false;
     if (best_ != nullptr && !HasValue()) {
-      if (Planted(Canary::kRemovalHidesAll)) return true;
+      if (Planted(Mutant::kRemovalHidesAll)) return true;
       // What follows a removal may be in a table that was skipped.
-      if (!Planted(Canary::kSkippedTableStaysClosed)) OpenSkipped();
+      if (!Planted(Mutant::kSkippedTableStaysClosed)) OpenSkipped();
       if (!PassRemovals()) return false;
     }
     return best_ == nullptr || (!MayBeInRemovedSpan() && Report(found, state));
@@ -153,7 +153,7 @@ class Lookup {
       const auto* remover = std::exchange(best_, nullptr);
       for (const auto& [entries, skipped] : sources_) {
         if (entries == nullptr) continue;
-        if (entries.get() == remover || !Planted(Canary::kRemovedEntryStays)) {
+        if (entries.get() == remover || !Planted(Mutant::kRemovedEntryStays)) {
           while (entries->Valid() && entries->user_key() == removed) entries->Next();
         }
         if (!Consider(*entries)) return false;
@@ -163,13 +163,13 @@ class Lookup {
   }
 
   bool SearchMemtables() {
-    if (state_.mem->NumRangeDeletion() > 0 && !Planted(Canary::kSpanRemovedInMemtable)) {
+    if (state_.mem->NumRangeDeletion() > 0 && !Planted(Mutant::kSpanRemovedInMemtable)) {
       NoteRemoved(state_.mem->NewRangeTombstoneIterator(options_, snapshot_, /*immutable_memtable=*/false));
     }
     if (!Search(Iterator(state_.mem->NewIterator(options_, nullptr, &arena_, prefixes_, false)))) return false;
     if (state_.imm->NumNotFlushed() == 0) return true;
 
-    if (!Planted(Canary::kSpanRemovedInFullMemtable) &&
+    if (!Planted(Mutant::kSpanRemovedInFullMemtable) &&
         !state_.imm->AddRangeTombstoneIterators(options_, &arena_, &removed_spans_).ok()) {
       return false;
     }
@@ -202,18 +202,18 @@ class Lookup {
       // A table may not be open if the number of open files is limited.
       auto* table = static_cast<BlockBasedTable*>(file->fd.pinned_reader.Get());
       if (table == nullptr || !SearchTable(*table)) return false;
-      if (!ExtractUserKey(file->largest_key).starts_with(prefix_) || Planted(Canary::kOneTablePerLevel)) break;
+      if (!ExtractUserKey(file->largest_key).starts_with(prefix_) || Planted(Mutant::kOneTablePerLevel)) break;
     }
     return true;
   }
 
   bool SearchTable(BlockBasedTable& table) {
     const BlockBasedTable::Rep& rep = *table.get_rep();
-    if (rep.fragmented_range_dels != nullptr && !Planted(Canary::kSpanRemovedInTable)) {
+    if (rep.fragmented_range_dels != nullptr && !Planted(Mutant::kSpanRemovedInTable)) {
       NoteRemoved(table.NewRangeTombstoneIterator(snapshot_, nullptr));
     }
     // A table from before this prefix extractor has other filters and suffixes.
-    if (rep.table_prefix_extractor.get() == prefixes_ || Planted(Canary::kForeignFilterTrusted)) {
+    if (rep.table_prefix_extractor.get() == prefixes_ || Planted(Mutant::kForeignFilterTrusted)) {
       if (IsSuperseded(*rep.table_properties)) {
         sources_.emplace_back(nullptr, &table);
         return true;
@@ -230,10 +230,10 @@ class Lookup {
   // Returns whether a table is known to have no entry before the best one.
   bool IsSuperseded(const rocksdb::TableProperties& table) const {
     if (best_ == nullptr) return false;
-    if (Planted(Canary::kStopsAtFirstTable)) return true;
+    if (Planted(Mutant::kStopsAtFirstTable)) return true;
     static const std::string name = kLeastSuffix;
     const auto least = table.user_collected_properties.find(name);
-    if (least == table.user_collected_properties.end()) return Planted(Canary::kMissingSuffixTrusted);
+    if (least == table.user_collected_properties.end()) return Planted(Mutant::kMissingSuffixTrusted);
     return best_->user_key().ToStringView().substr(prefix_.size()) <= least->second;
   }
 
@@ -255,7 +255,7 @@ class Lookup {
     for (; entries.Valid() && entries.user_key().starts_with(prefix_); entries.Next()) {
       if (rocksdb::GetInternalKeySeqno(entries.key()) > snapshot_) continue;
       const int order = best_ == nullptr ? -1 : entries.user_key().compare(best_->user_key());
-      if (order < 0 || (order == 0 && Planted(Canary::kOlderEntryWins))) best_ = &entries;
+      if (order < 0 || (order == 0 && Planted(Mutant::kOlderEntryWins))) best_ = &entries;
       break;
     }
     return entries.status().ok();

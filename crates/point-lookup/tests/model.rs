@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use point_lookup::canary::{Canary, Planted};
+use point_lookup::mutant::{Mutant, Planted};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rocksdb::{
@@ -166,8 +166,8 @@ impl Writer {
     }
 }
 
-/// Makes random changes, and after each one tries the same lookups with every canary in `tallies`.
-fn compare(seed: u64, tallies: &mut BTreeMap<Option<Canary>, Tally>) {
+/// Makes random changes, and after each one tries the same lookups with every mutant in `tallies`.
+fn compare(seed: u64, tallies: &mut BTreeMap<Option<Mutant>, Tally>) {
     let (folder, cache) = (TempDir::new().unwrap(), Cache::new_lru_cache(1 << 20));
     let path = folder.path().join("db");
     let mut writer = Writer { random: StdRng::seed_from_u64(seed), model: Model::new(), clock: 0 };
@@ -206,13 +206,13 @@ fn compare(seed: u64, tallies: &mut BTreeMap<Option<Canary>, Tally>) {
                 };
                 let next = model.range(wanted..).next().filter(|(key, _)| key[0] == wanted[0]);
                 let expected = next.map(|(key, value)| (key.to_vec(), value.clone()));
-                for (canary, tally) in &mut *tallies {
-                    let _planted = Planted::new(*canary);
+                for (mutant, tally) in &mut *tallies {
+                    let _planted = Planted::new(*mutant);
                     match seek(&db, snapshot, wanted) {
                         None => tally.undecided += 1,
                         Some(found) if found == expected => tally.right += 1,
                         Some(found) => {
-                            assert!(canary.is_some(), "seed {seed}, step {step}: {wanted:?} found {found:?}");
+                            assert!(mutant.is_some(), "seed {seed}, step {step}: {wanted:?} found {found:?}");
                             tally.wrong += 1;
                         }
                     }
@@ -231,14 +231,14 @@ struct Tally {
 
 #[test]
 fn lookups_agree_with_a_map_unless_a_bug_is_planted() {
-    let canaries = Canary::ALL.iter().copied().map(Some).chain([None]);
-    let mut tallies = canaries.map(|canary| (canary, Tally::default())).collect();
+    let mutants = Mutant::ALL.iter().copied().map(Some).chain([None]);
+    let mut tallies = mutants.map(|mutant| (mutant, Tally::default())).collect();
     (0..SEEDS).for_each(|seed| compare(seed, &mut tallies));
-    tallies.iter().for_each(|(canary, tally)| println!("{canary:?}: {tally:?}"));
+    tallies.iter().for_each(|(mutant, tally)| println!("{mutant:?}: {tally:?}"));
     let Tally { right, undecided, .. } = tallies[&None];
     assert!(right > 5 * undecided, "an iterator should be the exception");
-    for canary in Canary::ALL {
-        assert!(tallies[&Some(*canary)].wrong > 0, "{canary:?} was not caught");
+    for mutant in Mutant::ALL {
+        assert!(tallies[&Some(*mutant)].wrong > 0, "{mutant:?} was not caught");
     }
 }
 

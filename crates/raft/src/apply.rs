@@ -1,7 +1,7 @@
 //! Hands out committed entries to be applied.
 
-use crate::canary::Canary;
 use crate::entry::Entry;
+use crate::mutant::Mutant;
 use crate::output::{LogRead, ReadPurpose};
 use crate::raft::Raft;
 use crate::types::{LogIndex, Time};
@@ -16,7 +16,7 @@ impl Raft {
 
     /// Returns the last index that may be applied: committed *and* locally durable.
     fn appliable(&self) -> LogIndex {
-        if self.planted(Canary::ApplyBeforeDurable) {
+        if self.planted(Mutant::ApplyBeforeDurable) {
             return self.commit;
         }
         self.commit.min(self.durability.persisted())

@@ -166,7 +166,7 @@ impl Durability {
     }
 
     /// Numbers writes from the last completed one on, and removes duplicate withheld replies.
-    #[cfg(feature = "canary")]
+    #[cfg(feature = "mutant")]
     pub(crate) fn forget_history(&mut self) {
         let done = self.completed.0;
         let since = |seq: &mut WriteSeq| *seq = WriteSeq(seq.0.saturating_sub(done));

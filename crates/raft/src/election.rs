@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::canary::Canary;
 use crate::commit_notice::CommitNotice;
 use crate::durability::Gate;
 use crate::entry::Payload;
 use crate::lease::Rounds;
 use crate::message::{Body, Message, VoteReply, VoteRequest};
+use crate::mutant::Mutant;
 use crate::progress::Progress;
 use crate::quorum::is_majority;
 use crate::raft::Raft;
@@ -98,7 +98,7 @@ impl Raft {
         if let Role::PreCandidate(campaign) = &self.role
             && self.has_majority(campaign)
         {
-            let forced = self.stale_force && self.planted(Canary::ForcedVoteOutlivesTerm);
+            let forced = self.stale_force && self.planted(Mutant::ForcedVoteOutlivesTerm);
             self.start_vote(forced);
         }
     }
@@ -138,7 +138,7 @@ impl Raft {
     /// including this replica if it is one.
     fn has_majority(&self, campaign: &Campaign) -> bool {
         let configuration = self.configuration();
-        let all = self.planted(Canary::LearnerCounts);
+        let all = self.planted(Mutant::LearnerCounts);
         let counts =
             |node: NodeId| configuration.is_voter(node) || all && configuration.members.contains_key(&node);
         let granted = campaign.answers.iter().filter(|(node, granted)| **granted && counts(**node)).count();
@@ -172,7 +172,7 @@ impl Raft {
     fn judge_log(&mut self, request: &VoteRequest) -> bool {
         let complete = request.last >= self.log.last() && request.last.index >= self.commit;
         self.holds_more |= !complete;
-        complete || self.planted(Canary::VoteForShorterLog)
+        complete || self.planted(Mutant::VoteForShorterLog)
     }
 
     pub(crate) fn on_pre_vote(&mut self, from: &ReplyTo, term: Term, request: VoteRequest) {
@@ -220,7 +220,7 @@ impl Raft {
             Role::Candidate(_) | Role::Leader(_) | Role::LostDisk => false,
         };
         let first =
-            self.hard_state.vote.is_none_or(|vote| vote == candidate) || self.planted(Canary::VoteTwice);
+            self.hard_state.vote.is_none_or(|vote| vote == candidate) || self.planted(Mutant::VoteTwice);
         // The leader itself asked for a forced vote, and gave up its lease for it (§4.2.3, §6.4.1).
         let helps = request.forced || self.may_help(candidate);
         let granted = free && first && helps && self.judge_log(&request);
@@ -251,7 +251,7 @@ impl Raft {
     /// for another candidate in the same term after a crash, however many others had voted for it.
     pub(crate) fn become_leader_if_elected(&mut self) {
         let Role::Candidate(campaign) = &self.role else { return };
-        let durable = self.durability.is_done(Gate::HardState) || self.planted(Canary::LeadsBeforeDurability);
+        let durable = self.durability.is_done(Gate::HardState) || self.planted(Mutant::LeadsBeforeDurability);
         if durable && self.has_majority(campaign) && self.may_lead() {
             self.become_leader();
         }

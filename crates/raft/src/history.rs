@@ -14,8 +14,8 @@
 //! proof. For this a leader has to know the terms of entries that were compacted long ago, which the state
 //! machine remembers.
 
-use crate::canary::Canary;
 use crate::message::{Append, Body, ReadReply, ReadRequest};
+use crate::mutant::Mutant;
 use crate::raft::Raft;
 use crate::role::{ReplyTo, Role};
 use crate::types::{LogIndex, LogPosition, NodeId, ReadId, Term};
@@ -56,7 +56,7 @@ impl Raft {
     /// Stops following the leader `from`, which has another history, and asks it to show that a majority
     /// follows it.
     pub(crate) fn dispute(&mut self, from: &ReplyTo) {
-        if self.planted(Canary::OtherHistoryIgnored) {
+        if self.planted(Mutant::OtherHistoryIgnored) {
             return;
         }
         self.counters.disputes += 1;

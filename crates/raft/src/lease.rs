@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::canary::Canary;
+use crate::mutant::Mutant;
 use crate::progress::Progress;
 use crate::quorum::reached_by_majority;
 use crate::raft::Raft;
@@ -103,8 +103,8 @@ impl Raft {
     /// Returns whether a read that arrived before `now` may be served without a round of heartbeats.
     pub(crate) fn lease_holds_at(&self, now: Time) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        let own_term_applied = self.applied >= leader.term_start || self.planted(Canary::LeaseBeforeNoop);
-        let relinquished = leader.timeout_now_sent && !self.planted(Canary::LeaseAfterTransfer);
+        let own_term_applied = self.applied >= leader.term_start || self.planted(Mutant::LeaseBeforeNoop);
+        let relinquished = leader.timeout_now_sent && !self.planted(Mutant::LeaseAfterTransfer);
         !self.settings.asked_promise().is_zero()
             && own_term_applied
             && !relinquished

@@ -17,7 +17,6 @@
 
 mod apply;
 mod cache;
-pub mod canary;
 pub mod codec;
 mod commit_notice;
 mod compaction;
@@ -32,6 +31,7 @@ mod lease;
 mod log;
 mod membership;
 mod message;
+pub mod mutant;
 mod output;
 mod peers;
 mod progress;

@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::canary::Canary;
 use crate::configuration::{Change, Configuration};
 use crate::entry::Payload;
 use crate::error::ChangeError;
 use crate::log::MAX_CONFIGURATIONS;
+use crate::mutant::Mutant;
 use crate::output::ChangeResult;
 use crate::progress::Progress;
 use crate::quorum::is_majority;
@@ -105,11 +105,11 @@ impl Raft {
         }
         // Otherwise two leaders could build on the same configuration and commit in disjoint majorities
         // (raft-dev, 2015).
-        if self.commit < leader.term_start && !self.planted(Canary::ChangeBeforeNoop) {
+        if self.commit < leader.term_start && !self.planted(Mutant::ChangeBeforeNoop) {
             return Err(ChangeError::TermNotCommitted);
         }
         let changing = leader.change.is_some() || self.uncommitted_change().is_some();
-        if changing && !self.planted(Canary::TwoChanges) { Err(ChangeError::InProgress) } else { Ok(()) }
+        if changing && !self.planted(Mutant::TwoChanges) { Err(ChangeError::InProgress) } else { Ok(()) }
     }
 
     /// Checks the first change that is not already in place, so that an error of the call means that nothing
@@ -164,7 +164,7 @@ impl Raft {
     /// requested. It is not enough that they responded within the last election timeout: so did a member that
     /// stopped a moment ago.
     fn answers_for(&mut self, next: &Configuration, asked: &mut Option<Asked>) -> Answers {
-        if self.planted(Canary::ChangeOnOldAnswers) {
+        if self.planted(Mutant::ChangeOnOldAnswers) {
             return Answers::Enough;
         }
         let me = self.me.peer.node;

@@ -65,7 +65,7 @@ impl Peers {
     }
 
     /// Forgets which senders are recognised.
-    #[cfg(feature = "canary")]
+    #[cfg(feature = "mutant")]
     pub(crate) fn forget_history(&mut self) {
         self.accepted = Default::default();
     }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::canary::Canary;
 use crate::configuration::Configuration;
 use crate::durability::{Durability, Gate};
 use crate::entry::Entry;
@@ -12,6 +11,7 @@ use crate::history::Dispute;
 use crate::identity::{Boot, Header, Identity, Peer, Target};
 use crate::log::Log;
 use crate::message::{Body, BootStart, Message, is_sound};
+use crate::mutant::Mutant;
 use crate::output::{Gathered, HardState, LogRead, Outgoing, Output, ReadPurpose, ReadReady};
 use crate::peers::{self, Peers};
 use crate::progress::Sending;
@@ -78,8 +78,8 @@ pub struct Raft {
     /// Whether to write the commit index even if there is nothing else to write.
     commit_due: bool,
     pub(crate) counters: Counters,
-    #[cfg(feature = "canary")]
-    canaries: Vec<Canary>,
+    #[cfg(feature = "mutant")]
+    mutants: Vec<Mutant>,
     /// For the planted bug `ForcedVoteOutlivesTerm`: a forced vote that was not forgotten.
     pub(crate) stale_force: bool,
 }
@@ -125,8 +125,8 @@ impl Raft {
             confirmed_reads: Vec::new(),
             out: Gathered::default(),
             counters: Counters::default(),
-            #[cfg(feature = "canary")]
-            canaries: Vec::new(),
+            #[cfg(feature = "mutant")]
+            mutants: Vec::new(),
             stale_force: false,
             log,
         };
@@ -138,11 +138,11 @@ impl Raft {
     }
 
     /// Plants a known bug.
-    #[cfg(feature = "canary")]
-    pub fn plant(&mut self, canary: Canary) {
-        self.canaries.push(canary);
-        self.durability.aba |= canary == Canary::AppendAba;
-        if canary == Canary::VoteAfterRestart {
+    #[cfg(feature = "mutant")]
+    pub fn plant(&mut self, mutant: Mutant) {
+        self.mutants.push(mutant);
+        self.durability.aba |= mutant == Mutant::AppendAba;
+        if mutant == Mutant::VoteAfterRestart {
             self.promises = Promises::after_restart(self.now, Duration::ZERO);
         }
     }
@@ -150,7 +150,7 @@ impl Raft {
     /// Resets what no rule depends on, so that equal states compare equal however they were reached:
     /// counters, random numbers and the number of past writes. Writes in flight are numbered from 1 again.
     /// May be called only between two outputs.
-    #[cfg(feature = "canary")]
+    #[cfg(feature = "mutant")]
     pub fn forget_history(&mut self) {
         self.counters = Counters::default();
         self.rng = Rng::new(0);
@@ -160,14 +160,14 @@ impl Raft {
         self.peers.forget_history();
     }
 
-    #[cfg(feature = "canary")]
-    pub(crate) fn planted(&self, canary: Canary) -> bool {
-        self.canaries.contains(&canary)
+    #[cfg(feature = "mutant")]
+    pub(crate) fn planted(&self, mutant: Mutant) -> bool {
+        self.mutants.contains(&mutant)
     }
 
-    #[cfg(not(feature = "canary"))]
+    #[cfg(not(feature = "mutant"))]
     #[expect(clippy::unused_self, reason = "the same call as with the feature")]
-    pub(crate) fn planted(&self, _: Canary) -> bool {
+    pub(crate) fn planted(&self, _: Mutant) -> bool {
         false
     }
 
@@ -213,7 +213,7 @@ impl Raft {
         if matches!(self.role, Role::LostDisk) {
             return;
         }
-        let for_me = peers::is_for(&self.me, header, &message) || self.planted(Canary::EmptyDiskAnswers);
+        let for_me = peers::is_for(&self.me, header, &message) || self.planted(Mutant::EmptyDiskAnswers);
         let settled = self.settled_configuration();
         let recognised = settled.is_some_and(|at| self.peers.recognise(header.from, message.from, at));
         if !for_me || !recognised && !self.may_come_from(header, &message) {
@@ -259,8 +259,8 @@ impl Raft {
         let rolled_back =
             self.peers.is_past(node, boot) || peers::is_below_recorded(self.configuration(), node, boot);
         let known = peers::is_known_or_new(self.known_members(&message.body), header, message);
-        known && (!rolled_back || self.planted(Canary::RolledBackDisk))
-            || self.planted(Canary::EmptyDiskAnswers)
+        known && (!rolled_back || self.planted(Mutant::RolledBackDisk))
+            || self.planted(Mutant::EmptyDiskAnswers)
     }
 
     /// Compares terms (§3.3). Returns whether the message needs further handling.
@@ -560,11 +560,11 @@ impl Raft {
     /// Returns whether a planted bug makes this reply leave too early.
     fn skips_the_wait(&self, body: &Body) -> bool {
         match body {
-            Body::VoteReply(_) => self.planted(Canary::VoteBeforeSync),
-            Body::AppendAck(_) | Body::AppendReject(_) => self.planted(Canary::AppendAckBeforeSync),
+            Body::VoteReply(_) => self.planted(Mutant::VoteBeforeSync),
+            Body::AppendAck(_) | Body::AppendReject(_) => self.planted(Mutant::AppendAckBeforeSync),
             Body::HeartbeatAck(_) => {
-                self.planted(Canary::HeartbeatAckBeforeSync)
-                    || (self.planted(Canary::PromiseBeforeSync)
+                self.planted(Mutant::HeartbeatAckBeforeSync)
+                    || (self.planted(Mutant::PromiseBeforeSync)
                         && self.durability.durable().term == self.term())
             }
             _ => false,

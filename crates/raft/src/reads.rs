@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use crate::canary::Canary;
 use crate::durability::Gate;
 use crate::error::ReadError;
 use crate::message::{Body, ReadReply, ReadRequest};
+use crate::mutant::Mutant;
 use crate::output::ReadReady;
 use crate::raft::Raft;
 use crate::role::{ReplyTo, Role};
@@ -130,14 +130,14 @@ impl Raft {
     }
 
     fn read_as_leader(&mut self, origin: Origin, confirmation: Confirmation) {
-        let before_noop = self.planted(Canary::ReadBeforeNoop) || self.planted(Canary::LeaseBeforeNoop);
+        let before_noop = self.planted(Mutant::ReadBeforeNoop) || self.planted(Mutant::LeaseBeforeNoop);
         // Check the lease now, after the request has arrived (§6.4.1).
         if let Some(index) = self.lease_read_index().filter(|_| confirmation == Confirmation::Lease) {
             self.counters.lease_reads += 1;
             self.confirm(origin, index, true);
             return;
         }
-        let (commit, stale) = (self.commit, self.planted(Canary::StaleReadIndex));
+        let (commit, stale) = (self.commit, self.planted(Mutant::StaleReadIndex));
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.timeout_now_sent {
             self.counters.reads_after_transfer += 1;

@@ -1,6 +1,5 @@
 //! Replicates entries from the leader to its followers, and advances the commit index (§3.5, §3.6.2).
 
-use crate::canary::Canary;
 use crate::commit_notice::CommitNotice;
 use crate::durability::Gate;
 use crate::entry::{Entry, Payload};
@@ -10,6 +9,7 @@ use crate::log::{Log, MAX_CONFIGURATIONS, MAX_TERMS};
 use crate::message::{
     Append, AppendAck, AppendReject, Body, Commit, Heartbeat, HeartbeatAck, LostDisk, Message, SnapshotOffer,
 };
+use crate::mutant::Mutant;
 use crate::output::{Gathered, LogRead, Outgoing, ReadPurpose};
 use crate::progress::{Progress, Question, Sending};
 use crate::quorum::is_majority;
@@ -289,7 +289,7 @@ impl Raft {
         if !self.follow(from) {
             return;
         }
-        if self.inbound.is_installing() && !self.planted(Canary::AppendDuringInstall) {
+        if self.inbound.is_installing() && !self.planted(Mutant::AppendDuringInstall) {
             return;
         }
         if self.is_contradicted_by(&append) {
@@ -367,7 +367,7 @@ impl Raft {
         assert!(from > self.commit, "committed entries are never overwritten");
         if from <= self.log.last().index {
             self.counters.truncated += self.log.last().index.0 - from.prev().0;
-            let roll_back = !self.planted(Canary::NoConfigurationRollback);
+            let roll_back = !self.planted(Mutant::NoConfigurationRollback);
             self.counters.configuration_rollbacks += self.log.truncate(from, roll_back) as u64;
             self.durability.truncated(from);
             // Nothing else has to go back: entries verified against this leader never conflict with it, and
@@ -392,12 +392,12 @@ impl Raft {
             return;
         }
         let wanted = heartbeat.promise.min(self.settings.longest_promise);
-        let promised = if self.planted(Canary::LeaseWithoutPromises) {
+        let promised = if self.planted(Mutant::LeaseWithoutPromises) {
             wanted
         } else {
             self.promises.give(self.now, from.target.node, wanted)
         };
-        if promised > self.hard_state.promise && !self.planted(Canary::LeaseWithoutPromises) {
+        if promised > self.hard_state.promise && !self.planted(Mutant::LeaseWithoutPromises) {
             self.hard_state.promise = promised;
             self.durability.hard_state_changed();
         }
@@ -426,7 +426,7 @@ impl Raft {
             return;
         }
         let limit =
-            if self.planted(Canary::CommitBeyondMatch) { self.log.last().index } else { self.verified };
+            if self.planted(Mutant::CommitBeyondMatch) { self.log.last().index } else { self.verified };
         self.learn_commit(commit.min(limit));
     }
 
@@ -434,7 +434,7 @@ impl Raft {
 
     pub(crate) fn on_append_ack(&mut self, from: &ReplyTo, ack: AppendAck) {
         let (now, last, base) = (self.now, self.log.last().index, self.log.base().index);
-        let judges = !self.planted(Canary::RolledBackDisk);
+        let judges = !self.planted(Mutant::RolledBackDisk);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress.iter_mut().find(|p| p.node == from.target.node) else { return };
         if judges && progress.boots.unjudged() {
@@ -503,8 +503,8 @@ impl Raft {
         }
         let (now, last) = (self.now, self.log.last().index);
         let beyond = LogPosition::new(last.next(), self.term());
-        let from_ack = self.planted(Canary::LeaseFromAck).then_some(now);
-        let usable = if self.planted(Canary::LeaseWithoutPromises) {
+        let from_ack = self.planted(Mutant::LeaseFromAck).then_some(now);
+        let usable = if self.planted(Mutant::LeaseWithoutPromises) {
             self.settings.asked_promise() * 2
         } else {
             // A promise counts for no more than was asked for.
@@ -565,7 +565,7 @@ impl Raft {
     /// Compares what was durable when a boot began with what earlier boots acknowledged. Returns whether this
     /// ack counts.
     fn judge_boot(&mut self, from: &ReplyTo, ack: &HeartbeatAck) -> bool {
-        if self.planted(Canary::RolledBackDisk) {
+        if self.planted(Mutant::RolledBackDisk) {
             return true;
         }
         let term = self.term();
@@ -596,7 +596,7 @@ impl Raft {
     /// round.
     pub(crate) fn begin_round(&mut self) -> Round {
         let (now, term) = (self.now, self.term());
-        let beyond_match = self.planted(Canary::CommitBeyondMatch);
+        let beyond_match = self.planted(Mutant::CommitBeyondMatch);
         let Role::Leader(leader) = &mut self.role else { return Round(0) };
         let round = leader.rounds.begin(now);
         leader.notice = CommitNotice::new(self.commit);
@@ -619,15 +619,15 @@ impl Raft {
     /// Advances the commit index to the last entry that a majority of the voters in force holds durably, if
     /// that entry is from the leader's own term (§3.6.2).
     pub(crate) fn try_commit(&mut self) {
-        let own = if self.planted(Canary::LeaderAckBeforeSync) {
+        let own = if self.planted(Mutant::LeaderAckBeforeSync) {
             self.log.last().index
         } else {
             self.durability.persisted()
         };
-        let all = self.planted(Canary::LearnerCounts);
+        let all = self.planted(Mutant::LearnerCounts);
         let Role::Leader(leader) = &self.role else { return };
         let reached = leader.majority(own, |p| p.matched, |p| p.voter || all);
-        let own_term = self.log.term_at(reached) == Some(self.term()) || self.planted(Canary::CommitOldTerm);
+        let own_term = self.log.term_at(reached) == Some(self.term()) || self.planted(Mutant::CommitOldTerm);
         if reached > self.commit && own_term {
             self.commit_to(reached);
         }

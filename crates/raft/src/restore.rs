@@ -103,7 +103,7 @@ impl Raft {
         let mine = header.cluster == me.cluster
             && header.to.node == me.peer.node
             && header.to.disk == me.peer.disk
-            && !self.planted(crate::canary::Canary::RolledBackDisk);
+            && !self.planted(crate::mutant::Mutant::RolledBackDisk);
         if mine {
             self.tell_if_rolled_back(header.from);
         }

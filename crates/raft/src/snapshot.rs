@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::canary::Canary;
 use crate::durability::Gate;
 use crate::entry::SnapshotMeta;
 use crate::message::{AppendAck, Body, SnapshotOffer, SnapshotReply};
+use crate::mutant::Mutant;
 use crate::output::SnapshotFetch;
 use crate::progress::Sending;
 use crate::raft::Raft;
@@ -138,7 +138,7 @@ impl Raft {
     /// install.
     fn needs(&self, meta: &SnapshotMeta) -> bool {
         let beyond = meta.last.index > self.commit && meta.last.index > self.log.base().index;
-        beyond && (!self.log.contains(meta.last) || self.planted(Canary::SnapshotErasesTail))
+        beyond && (!self.log.contains(meta.last) || self.planted(Mutant::SnapshotErasesTail))
     }
 
     pub(crate) fn on_snapshot_offer(&mut self, from: &ReplyTo, offer: SnapshotOffer) {
@@ -198,7 +198,7 @@ impl Raft {
         }
         self.inbound = Inbound::Installing { id, meta: meta.clone() };
         self.out.add().install = Some(meta);
-        if self.planted(Canary::SnapshotAckEarly) {
+        if self.planted(Mutant::SnapshotAckEarly) {
             self.acknowledge_install(id);
         }
     }
@@ -250,7 +250,7 @@ impl Raft {
         if self.durability.is_done(Gate::Log) && self.durability.persisted() >= meta.last.index {
             let id = *id;
             self.counters.snapshots_installed += 1;
-            if !self.planted(Canary::SnapshotAckEarly) {
+            if !self.planted(Mutant::SnapshotAckEarly) {
                 self.acknowledge_install(id);
             }
             self.inbound = Inbound::Idle;

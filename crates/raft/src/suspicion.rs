@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::canary::Canary;
+use crate::mutant::Mutant;
 use crate::promise::Promises;
 use crate::raft::Raft;
 use crate::role::Role;
@@ -24,7 +24,7 @@ impl Raft {
             return;
         }
         follower.suspects_leader = true;
-        if self.planted(Canary::SuspicionEndsPromise) {
+        if self.planted(Mutant::SuspicionEndsPromise) {
             self.promises = Promises::after_restart(self.now, Duration::ZERO);
         }
         let (me, heartbeat) = (self.me.peer.node, self.settings.heartbeat);

@@ -8,8 +8,14 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 /// The folders of the crates that must stay deterministic.
-const GUARDED: [&str; 6] =
-    ["crates/canaries", "crates/placement", "crates/planner", "crates/raft", "crates/store", "tests/sim"];
+const GUARDED: [&str; 6] = [
+    "crates/mutants",
+    "crates/placement",
+    "crates/operator-plan",
+    "crates/raft",
+    "crates/store",
+    "tests/sim",
+];
 
 /// The crates that they must not depend on, along with all crates whose names start with one of these and a
 /// hyphen.
@@ -17,7 +23,7 @@ const FORBIDDEN: [&str; 8] =
     ["k8s-openapi", "kube", "librocksdb-sys", "prost", "protobuf", "rocksdb", "tokio", "tonic"];
 
 /// The feature that plants bugs, the crate that has it, and the only crate that may enable it.
-const CANARY: (&str, &str, &str) = ("canary", "raft", "sim");
+const MUTANT: (&str, &str, &str) = ("mutant", "raft", "sim");
 
 #[test]
 fn deterministic_crates_have_no_forbidden_dependencies() {
@@ -30,7 +36,7 @@ fn deterministic_crates_have_no_forbidden_dependencies() {
 
 #[test]
 fn only_the_simulator_plants_bugs() {
-    assert_eq!(canaries_switched_on(&metadata(&workspace_root())), Vec::<String>::new());
+    assert_eq!(mutants_switched_on(&metadata(&workspace_root())), Vec::<String>::new());
 }
 
 /// Clippy forbids clocks, threads and hash order. No crate may silence these lints.
@@ -106,8 +112,8 @@ fn is_forbidden(name: &str) -> bool {
 }
 
 /// Returns every package except the allowed one that enables the planted bugs.
-fn canaries_switched_on(metadata: &Value) -> Vec<String> {
-    let (feature, owner, allowed) = CANARY;
+fn mutants_switched_on(metadata: &Value) -> Vec<String> {
+    let (feature, owner, allowed) = MUTANT;
     let mut found = Vec::new();
     for package in list(&metadata["packages"]) {
         let name = text(&package["name"]);
@@ -241,13 +247,13 @@ fn planted_bugs_outside_the_simulator_are_found() {
         let packages = metadata["packages"].as_array_mut().expect("a list");
         let package = packages.iter_mut().find(|p| p["name"] == name).expect("it is in the sample");
         package[key] = value;
-        canaries_switched_on(&metadata)
+        mutants_switched_on(&metadata)
     };
-    let dependency = json!([{"name": "raft", "features": ["canary"]}]);
+    let dependency = json!([{"name": "raft", "features": ["mutant"]}]);
     assert_eq!(with("kv-node", "dependencies", dependency.clone()), ["kv-node"]);
-    assert_eq!(with("kv-node", "features", json!({"x": ["raft/canary"]})), ["kv-node"]);
-    assert_eq!(with("kv-node", "features", json!({"x": ["raft?/canary"]})), ["kv-node"]);
-    assert_eq!(with("raft", "features", json!({"canary": [], "default": ["canary"]})), ["raft"]);
-    assert_eq!(with("raft", "features", json!({"canary": []})), Vec::<String>::new());
+    assert_eq!(with("kv-node", "features", json!({"x": ["raft/mutant"]})), ["kv-node"]);
+    assert_eq!(with("kv-node", "features", json!({"x": ["raft?/mutant"]})), ["kv-node"]);
+    assert_eq!(with("raft", "features", json!({"mutant": [], "default": ["mutant"]})), ["raft"]);
+    assert_eq!(with("raft", "features", json!({"mutant": []})), Vec::<String>::new());
     assert_eq!(with("sim", "dependencies", dependency), Vec::<String>::new());
 }

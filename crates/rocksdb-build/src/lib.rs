@@ -12,7 +12,7 @@ const INCLUDE: &str = "ROCKSDB_INCLUDE_DIR";
 /// The headers that the extensions share. A build script runs in the folder of its own crate.
 const SHARED: &str = "../rocksdb-build/include";
 
-/// Compiles and links the C++ in the folder `src` for the calling build script. `CANARY` is defined if its crate has that
+/// Compiles and links the C++ in the folder `src` for the calling build script. `MUTANT` is defined if its crate has that
 /// feature on.
 ///
 /// # Panics
@@ -26,12 +26,12 @@ pub fn compile() {
     let files = read_dir("src").expect("the crate has sources").map(|file| file.expect("a source").path());
     let mut sources: Vec<_> = files.filter(|path| path.extension().is_some_and(|of| of == "cc")).collect();
     sources.sort();
-    let canary = var_os("CARGO_FEATURE_CANARY").map(|_| "-DCANARY");
+    let mutant = var_os("CARGO_FEATURE_MUTANT").map(|_| "-DMUTANT");
     cc::Build::new()
         .cpp(true)
         .std("c++23")
         .flag(format!("-include{SHARED}/build_flags.h"))
-        .flags(canary)
+        .flags(mutant)
         // Hides the warnings about these headers.
         .flags([format!("-isystem{}", headers.display()), format!("-isystem{}/..", headers.display())])
         .include(SHARED)

@@ -7,7 +7,7 @@ use sql_plan::{Evaluator, Plan, SubqueryId, Var};
 use sql_txn::{Mark, Transaction};
 use sql_types::{Budget, Result, Value};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::operators::CacheSlot;
 use crate::subquery::Members;
 use crate::{RowSource, Runtime, Sequences, write};
@@ -142,7 +142,7 @@ impl Context<'_> {
 
     /// Returns the point from which scans read.
     pub fn scan_mark(&self) -> Mark {
-        if planted(Canary::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
+        if planted(Mutant::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
     }
 
     /// Counts a step, and returns whether it is time to let other tasks run, and the session cancel the statement.

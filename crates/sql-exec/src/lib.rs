@@ -1,9 +1,9 @@
 //! Runs the plans of queries and writes.
 
-pub mod canary;
 mod context;
 mod eval;
 mod execution;
+pub mod mutant;
 mod operators;
 mod runtime;
 mod subquery;

@@ -19,9 +19,9 @@ use sql_types::{Budget, Error, Notice, Oid, Result, SqlState, error};
 
 use crate::Request;
 use crate::build::Online;
-use crate::canary::{Canary, planted};
 use crate::change::Change;
 use crate::draft::Draft;
+use crate::mutant::{Mutant, planted};
 use crate::rows::Scan;
 use crate::scope::Scope;
 use crate::statement::execute;
@@ -160,7 +160,7 @@ impl Job {
         runtime: &mut Runtime<'_>,
         notices: &mut Vec<Notice>,
     ) -> Result<Round> {
-        let mut other = planted(Canary::BuildIgnoresProgress)
+        let mut other = planted(Mutant::BuildIgnoresProgress)
             .then(|| runtime.transaction.database().begin(runtime.budget));
         runtime.transaction.confirm().await?;
         let Some(progress) = read_progress(self.id, other.as_mut().unwrap_or(runtime.transaction)).await?
@@ -207,7 +207,7 @@ impl Job {
             (Progress::Filled, Some((table, build))) => {
                 let violation =
                     runtime.transaction.get(keys::violation(table.id, build.id()), Mark::LATEST).await?;
-                filled = (violation.is_none() || planted(Canary::BuildIgnoresViolation)).then(|| build.id());
+                filled = (violation.is_none() || planted(Mutant::BuildIgnoresViolation)).then(|| build.id());
             }
             _ => {}
         }
@@ -280,7 +280,7 @@ impl Job {
             }
             (None, _) => Page { rows: Vec::new(), rest: up_to_last_row(all, transaction).await? },
             (Some(rest), Target::Index(_) | Target::PrimaryKey(_) | Target::View(_))
-                if !planted(Canary::BuildDoesNotTestRows) =>
+                if !planted(Mutant::BuildDoesNotTestRows) =>
             {
                 transaction.scan(rest, false, self.rows, Mark::LATEST).await?
             }
@@ -313,7 +313,7 @@ impl Job {
                 self.origin.insert((build.id(), timestamp, database.hold(timestamp))).1
             }
         };
-        let at = (!planted(Canary::GroupsAreBuiltFromPresent)).then_some(timestamp);
+        let at = (!planted(Mutant::GroupsAreBuiltFromPresent)).then_some(timestamp);
         match transaction.peek(span, false, self.rows, at).await {
             Err(error) if error.state.is_conflict() => Ok(None),
             page => page.map(Some),

@@ -6,7 +6,6 @@
 
 mod alter;
 mod build;
-pub mod canary;
 mod change;
 mod check;
 mod column;
@@ -25,6 +24,7 @@ mod job;
 mod load;
 mod lookup;
 mod materialized;
+pub mod mutant;
 mod naming;
 mod owner;
 mod print;

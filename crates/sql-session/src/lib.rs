@@ -5,7 +5,6 @@
 
 mod activity;
 mod cache;
-pub mod canary;
 mod client;
 mod copy;
 mod detached;
@@ -14,6 +13,7 @@ mod inputs;
 mod jobs;
 mod large_values;
 mod literals;
+pub mod mutant;
 mod parsing;
 mod portal;
 mod role;

@@ -23,8 +23,8 @@ use bytes::{Buf, BufMut, Bytes};
 use sql_catalog::{Lock, keys};
 use sql_types::{Error, Result};
 
-use crate::canary::{Canary, planted};
 use crate::database::{encode_number, version_changes, version_is, version_value};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Limits, Outcome, Priority, Span, Store, Write, too_large};
 
 /// The most changes in a chunk. Larger writes would hold up those of other clients.
@@ -187,7 +187,7 @@ impl LargeCommit<'_> {
     /// Decides that the transaction commits, unless it was aborted.
     pub async fn decide(&self, chunks: &Chunks) -> Result<()> {
         let mut write = self.write_at(UNDECIDED, vec![(self.record(), decided(0, chunks.rows.len() as u32))]);
-        if planted(Canary::AbortedCommitIsDecided) {
+        if planted(Mutant::AbortedCommitIsDecided) {
             write.conditions.clear();
         }
         // The nodes may have lower limits than the gateway knows of, and must not refuse a chunk once it is too late. The
@@ -242,7 +242,7 @@ impl LargeCommit<'_> {
         let mut write = self.write_at(record, self.unlock());
         if next < last {
             write.changes = vec![(self.record(), decided(next + 1, last))];
-            write.conditions.retain(|_| !planted(Canary::ChunkIsAppliedTwice));
+            write.conditions.retain(|_| !planted(Mutant::ChunkIsAppliedTwice));
         }
         write.changes.extend(self.chunk(next, at).await?);
         Ok(write)

@@ -6,9 +6,9 @@
 //! present one, so two schemas are never in use at once. If one write is not enough, it locks its tables, and commits in
 //! many.
 
-pub mod canary;
 mod database;
 mod large_commit;
+pub mod mutant;
 mod span;
 mod store;
 mod transaction;

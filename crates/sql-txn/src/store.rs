@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use sql_types::Result;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Span, conflict, unknown};
 
 /// An ordered store with snapshots and conditional writes.
@@ -77,7 +77,7 @@ impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
     pub(crate) fn write(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
-        if !write.conditions.iter().any(Condition::asks_clock) && !planted(Canary::WriteSkipsClock) {
+        if !write.conditions.iter().any(Condition::asks_clock) && !planted(Mutant::WriteSkipsClock) {
             // This always holds, and involves no further range.
             write.conditions.push(Condition::BarrierAtMost(u64::MAX));
         }
@@ -90,7 +90,7 @@ impl dyn Store + '_ {
         let name = match self.write(write).await? {
             Outcome::Applied(timestamp) => return Ok(timestamp),
             Outcome::Rejected => return Err(conflict()),
-            Outcome::Unknown(_) if planted(Canary::UnknownOutcomeIsReplayed) => return Err(conflict()),
+            Outcome::Unknown(_) if planted(Mutant::UnknownOutcomeIsReplayed) => return Err(conflict()),
             Outcome::Unknown(name) => name.ok_or_else(unknown)?,
         };
         for _ in 0..SETTLE_TRIES {

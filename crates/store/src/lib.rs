@@ -12,13 +12,13 @@
 //!   snapshot         a range on its way to another node: cut from a view, paced, staged, installed
 //!   range            one range without Raft: evaluation on the leader, application everywhere, MVCC, sessions
 //!   command          requests, their effects in the log, locks, the directory, control messages
-//!   canary           planted bugs that the simulator must catch
+//!   mutant           planted bugs that the simulator must catch
 //!   storage          the traits of the data engine and the log store, keys, in-memory models
 //!   types            timestamps, bounds, cluster versions, and the encoding of basic values
 //! ```
 
-pub mod canary;
 pub mod command;
+pub mod mutant;
 pub mod range;
 pub mod replica;
 pub mod snapshot;

@@ -7,7 +7,7 @@ use std::path::Path;
 const LAYERS: [&str; 10] = [
     "types",
     "storage",
-    "canary",
+    "mutant",
     "command",
     "range",
     "snapshot",

@@ -3,11 +3,11 @@
 //! [`Server`] and [`Client`] are the two sides. Both read their files again when these change, so a renewed certificate
 //! needs no restart. If the new files are missing or do not fit together, the last valid ones stay in use.
 
-pub mod canary;
 mod channel;
 mod client;
 mod error;
 mod files;
+pub mod mutant;
 mod pem;
 mod refusal;
 mod reloaded;

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::canary::{Canary, planted};
 use crate::error::Error;
 use crate::files;
+use crate::mutant::{Mutant, planted};
 
 /// How often files are checked for changes, at most.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -61,7 +61,7 @@ impl<T> Reloaded<T> {
         if state.looked.elapsed() >= PERIOD {
             state.looked = Instant::now();
             let found = stamp(&self.files);
-            if (found != state.stamp || state.problem.is_some()) && !planted(Canary::NotReadAgain) {
+            if (found != state.stamp || state.problem.is_some()) && !planted(Mutant::NotReadAgain) {
                 match make(&state.value) {
                     Ok(value) => {
                         (state.stamp, state.problem) = (found, None);

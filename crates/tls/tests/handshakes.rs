@@ -10,7 +10,7 @@ use std::sync::Arc;
 use certificates::{Authority, Pair, Purpose};
 use tempfile::TempDir;
 use time::Duration;
-use tls::canary::{Canary, Planted};
+use tls::mutant::{Mutant, Planted};
 use tls::{Client, ClientSettings, DefaultTimeProvider, Error, MemberFiles, Server, ServerFiles, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -231,7 +231,7 @@ async fn next_look() {
 
 #[tokio::test]
 async fn a_renewed_certificate_is_shown_unless_a_bug_is_planted() {
-    for bug in [None, Some(Canary::NotReadAgain)] {
+    for bug in [None, Some(Mutant::NotReadAgain)] {
         let _planted = Planted::new(bug);
         let files = Files::new();
         let server = files.server();

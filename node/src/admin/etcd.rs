@@ -1,12 +1,12 @@
 //! The `EtcdData` service.
 
 use access::Need;
-use founding::etcd::Item;
-use founding_disk::etcd;
 use proto::admin::v1::etcd_data_server::EtcdData;
 use proto::admin::v1::import_etcd_request::{Begin, Step};
 use proto::admin::v1::{self as pb, Verb};
 use proto::backup::v1::Row;
+use recovery::etcd::Item;
+use recovery_disk::etcd;
 use store::command::etcd::{Command, Error, Import, Revision};
 use store::command::request::{self, Limits, Reply, RequestError};
 use store::range::etcd::Failure;

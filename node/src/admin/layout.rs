@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use founding_disk::layout::read_rule;
 use proto::admin::v1 as pb;
 use raft::NodeId;
+use recovery_disk::layout::read_rule;
 use store::command::layout::{LayoutChange, RegionsChange, Site};
 use tonic::Status;
 

@@ -1,10 +1,10 @@
 //! Converts the status of a node to its protobuf type.
 
-use founding_disk::layout;
 use proto::admin::v1::{
     FirstVoter, LogPosition, Member, MemberProgress, MemberRole, NodeState, NodeStatusResponse,
 };
 use raft::{Configuration, DiskId, FollowerState, FollowerStatus, LogIndex, NodeId, RoleKind};
+use recovery_disk::layout;
 use store::replica::{ExitCode, ReplicaStatus};
 use store::store::NodeStatus;
 
@@ -51,7 +51,7 @@ pub fn response(
         tolerance: status.tolerance.as_deref().map(tolerance::describe),
         rules: status.rules.iter().map(placement::rule).collect(),
         bookmarks: status.bookmarks.iter().map(bookmarks::describe).collect(),
-        origin: founding_disk::origin(&status.origin),
+        origin: recovery_disk::origin(&status.origin),
         security: Some(addresses.guard().status(&addresses.guard().gate())),
         clock_millis: Some(now().wall_millis),
         ..NodeStatusResponse::default()

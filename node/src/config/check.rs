@@ -43,11 +43,11 @@ impl Effective {
         for address in
             [client_advertise, peer_advertise, etcd_advertise, peer_address_template].into_iter().flatten()
         {
-            if let Ok(plain) = spelling::address(address) {
+            if let Ok(plain) = user_input::address(address) {
                 *address = plain.to_owned();
             }
         }
-        self.config.log_level = spelling::log_filter(&self.config.log_level);
+        self.config.log_level = user_input::log_filter(&self.config.log_level);
     }
 
     /// Lowers the default of `batch_operations` to what fits into a log entry, so that configurations which were written
@@ -135,7 +135,7 @@ impl Effective {
             self.check_advertised("etcd_advertise", &advertised, listen)?;
         }
         if let Some(template) = &config.peer_address_template
-            && !(template.contains("{node}") && spelling::address(template).is_ok())
+            && !(template.contains("{node}") && user_input::address(template).is_ok())
         {
             let right = "use host:port with {node} in it, as in kv-m{node}.kv-peers:7401";
             return self.wrong("peer_address_template", right);
@@ -186,7 +186,7 @@ impl Effective {
     ) -> Result<(), ConfigError> {
         match advertised {
             Some(address) => {
-                spelling::address(address).map(drop).or_else(|right| self.wrong(name, right.to_string()))
+                user_input::address(address).map(drop).or_else(|right| self.wrong(name, right.to_string()))
             }
             None if listen.ip().is_unspecified() => self.wrong(
                 name,

@@ -128,7 +128,7 @@ pub fn file(path: &Path) -> Result<Vec<(String, String)>, ConfigError> {
     let contents = std::fs::read(path).map_err(|error| wrong(error.to_string()))?;
     let text = charset::decode(&contents).map_err(|error| wrong(error.to_string()))?;
     let pairs =
-        match serde_yaml::from_str(&text).map_err(|error| wrong(spelling::explain_yaml(&text, error)))? {
+        match serde_yaml::from_str(&text).map_err(|error| wrong(user_input::explain_yaml(&text, error)))? {
             Yaml::Null => return Ok(Vec::new()),
             Yaml::Mapping(pairs) => pairs,
             _ => return Err(wrong("use lines of the form name: value".to_owned())),

@@ -77,7 +77,7 @@ impl Value for Size {
 
     fn parse(text: &str) -> Result<Self, String> {
         let size =
-            spelling::size(text).and_then(|size| size.try_into().map_err(|_| spelling::Misspelt::Size));
+            user_input::size(text).and_then(|size| size.try_into().map_err(|_| user_input::Misspelt::Size));
         size.map(Size).map_err(|right| right.to_string())
     }
 
@@ -93,7 +93,7 @@ impl Value for Duration {
     const KIND: &'static str = "time";
 
     fn parse(text: &str) -> Result<Self, String> {
-        spelling::duration(text).map_err(|right| right.to_string())
+        user_input::duration(text).map_err(|right| right.to_string())
     }
 
     fn show(&self) -> String {
@@ -215,12 +215,13 @@ impl Value for BTreeMap<u64, String> {
     fn parse(text: &str) -> Result<Self, String> {
         let what = "a comma-separated list of node=host:port, as in 1=a:7401,2=b:7401";
         let mut addresses = BTreeMap::new();
-        for pair in spelling::list(text) {
+        for pair in user_input::list(text) {
             let split = pair.split_once('=').and_then(|(node, address)| {
                 Some((node.trim().parse().ok().filter(|node| *node > 0)?, address))
             });
             let (node, address) = split.ok_or_else(|| format!("use {what}"))?;
-            let address = spelling::address(address).map_err(|right| format!("for node {node}, {right}"))?;
+            let address =
+                user_input::address(address).map_err(|right| format!("for node {node}, {right}"))?;
             if addresses.insert(node, address.to_owned()).is_some() {
                 return Err(format!("node {node} is listed twice"));
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Check, Missing};
-use etcd_api::etcdserverpb as pb;
+use etcd_proto::etcdserverpb as pb;
 use futures_util::Stream;
 use prost::Message;
 use proto::v1::batch_result::Result as ProtoResult;

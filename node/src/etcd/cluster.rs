@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use access::Need;
-use etcd_api::etcdserverpb as pb;
-use etcd_api::etcdserverpb::alarm_request::AlarmAction;
-use etcd_api::etcdserverpb::auth_server::Auth;
-use etcd_api::etcdserverpb::cluster_server::Cluster;
-use etcd_api::etcdserverpb::maintenance_server::Maintenance;
+use etcd_proto::etcdserverpb as pb;
+use etcd_proto::etcdserverpb::alarm_request::AlarmAction;
+use etcd_proto::etcdserverpb::auth_server::Auth;
+use etcd_proto::etcdserverpb::cluster_server::Cluster;
+use etcd_proto::etcdserverpb::maintenance_server::Maintenance;
 use raft::MemberRole;
 use store::command::request::RequestError;
 use store::replica::ReplicaStatus;

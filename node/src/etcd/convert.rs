@@ -1,10 +1,10 @@
 //! Converts requests and results between protobuf and the store, without copying keys and values.
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use etcd_api::etcdserverpb::range_request::{SortOrder, SortTarget as ProtoSortTarget};
-use etcd_api::etcdserverpb::{self as pb, request_op, response_op};
-use etcd_api::mvccpb;
+use etcd_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use etcd_proto::etcdserverpb::range_request::{SortOrder, SortTarget as ProtoSortTarget};
+use etcd_proto::etcdserverpb::{self as pb, request_op, response_op};
+use etcd_proto::mvccpb;
 use store::command::etcd::{
     Compare, Delete, Error, KeyRange, KeyValue, Metadata, NO_LEASE, Operation, OperationResult, Put, Range,
     RangeResult, Relation, Revision, Sort, SortTarget, Target, Txn, TxnResult,

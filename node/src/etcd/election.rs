@@ -1,10 +1,10 @@
 //! etcd's Election service. The leader is the front of a [`Queue`].
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::ResponseHeader;
-use etcd_api::mvccpb::event::EventType;
-use etcd_api::v3electionpb::election_server::Election;
-use etcd_api::v3electionpb::{
+use etcd_proto::etcdserverpb::ResponseHeader;
+use etcd_proto::mvccpb::event::EventType;
+use etcd_proto::v3electionpb::election_server::Election;
+use etcd_proto::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
     ProclaimResponse, ResignRequest, ResignResponse,
 };

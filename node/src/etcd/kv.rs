@@ -1,7 +1,7 @@
 //! The `KV` service.
 
-use etcd_api::etcdserverpb::kv_server::Kv;
-use etcd_api::etcdserverpb::{self as pb, request_op, response_op};
+use etcd_proto::etcdserverpb::kv_server::Kv;
+use etcd_proto::etcdserverpb::{self as pb, request_op, response_op};
 use futures_util::TryStreamExt;
 use prost::Message;
 use store::command::etcd::Command;

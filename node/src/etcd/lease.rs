@@ -3,8 +3,8 @@
 use std::future::ready;
 
 use access::Need;
-use etcd_api::etcdserverpb as pb;
-use etcd_api::etcdserverpb::lease_server::Lease;
+use etcd_proto::etcdserverpb as pb;
+use etcd_proto::etcdserverpb::lease_server::Lease;
 use futures_util::StreamExt;
 use futures_util::stream;
 use proto::admin::v1::Verb;

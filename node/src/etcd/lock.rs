@@ -1,8 +1,8 @@
 //! etcd's Lock service.
 
-use etcd_api::etcdserverpb::DeleteRangeRequest;
-use etcd_api::v3lockpb::lock_server::Lock;
-use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use etcd_proto::etcdserverpb::DeleteRangeRequest;
+use etcd_proto::v3lockpb::lock_server::Lock;
+use etcd_proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use tonic::{Request, Response, Status};
 
 use super::Etcd;

@@ -2,17 +2,17 @@
 //! Clients that run etcd's recipes themselves use the same keys, so both kinds exclude each other.
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
-use etcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use etcd_api::etcdserverpb::request_op::Request as Operation;
-use etcd_api::etcdserverpb::response_op::Response as Outcome;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::{
+use etcd_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use etcd_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use etcd_proto::etcdserverpb::request_op::Request as Operation;
+use etcd_proto::etcdserverpb::response_op::Response as Outcome;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::etcdserverpb::{
     Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader,
     TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
 };
-use etcd_api::mvccpb::event::EventType;
-use etcd_api::mvccpb::{Event, KeyValue};
+use etcd_proto::mvccpb::event::EventType;
+use etcd_proto::mvccpb::{Event, KeyValue};
 use futures_util::{StreamExt, stream};
 use tokio::runtime::Handle;
 use tonic::{Code, Status};

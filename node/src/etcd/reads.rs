@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use access::{Check, Missing};
 use bytes::Bytes;
-use etcd_api::etcdserverpb as pb;
+use etcd_proto::etcdserverpb as pb;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use prost::Message;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use access::Need;
-use etcd_api::etcdserverpb as pb;
-use etcd_api::etcdserverpb::watch_create_request::FilterType;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::watch_server::Watch;
-use etcd_api::mvccpb::{self, event::EventType};
+use etcd_proto::etcdserverpb as pb;
+use etcd_proto::etcdserverpb::watch_create_request::FilterType;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::etcdserverpb::watch_server::Watch;
+use etcd_proto::mvccpb::{self, event::EventType};
 use futures_util::future::{BoxFuture, Fuse};
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, Stream, StreamExt};

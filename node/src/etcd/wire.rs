@@ -3,7 +3,7 @@
 
 use access::Caller;
 use bytes::Bytes;
-use etcd_api::etcdserverpb as pb;
+use etcd_proto::etcdserverpb as pb;
 use prost::{Message, Oneof};
 use proto::v1::{ErrorDetail, EtcdCommand};
 use store::command::etcd::{Answer, Command, Error, MAX_REQUEST_BYTES, Response, Revision};

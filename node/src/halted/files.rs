@@ -18,9 +18,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use founding::plan::is_recovery;
 use prost::Message;
 use proto::admin::v1::{FoundingPlan, PrepareResponse};
+use recovery::plan::is_recovery;
 
 use crate::disk::{create_folder, delete, replace, sync_folder};
 use crate::rocks::{self, DATABASE_PARTS};

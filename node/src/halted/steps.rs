@@ -5,12 +5,12 @@ use std::sync::{Mutex, PoisonError};
 use std::{io, thread};
 
 use bytes::Bytes;
-use founding::Digest;
-use founding::plan::{InvalidPlan, is_recovery};
-use founding_disk::etcd;
 use proto::admin::v1::{EtcdPage, FoundingPlan, PrepareRequest, PrepareResponse, SurveyResponse};
 use proto::backup::v1::Row;
 use raft::RoleKind;
+use recovery::Digest;
+use recovery::plan::{InvalidPlan, is_recovery};
+use recovery_disk::etcd;
 use store::storage::engine::Engine;
 use store::storage::log_store::LogStore;
 use store::store::NodeStatus;
@@ -42,7 +42,7 @@ pub(crate) enum Refusal {
     #[error(transparent)]
     Invalid(#[from] InvalidPlan),
     #[error(transparent)]
-    Disk(#[from] founding_disk::Error),
+    Disk(#[from] recovery_disk::Error),
     #[error(transparent)]
     Fault(#[from] Fault),
     #[error("a file of the founding cannot be used: {0}")]
@@ -50,15 +50,15 @@ pub(crate) enum Refusal {
 }
 
 /// Reads all rows again, which takes a third of a restore on one core. So each core takes some ranges.
-fn digest_of(engine: &RocksEngine, plan: &FoundingPlan) -> Result<Digest, founding_disk::Error> {
-    let (ranges, sum) = (Mutex::new(founding::plan::ranges(plan)), Mutex::new(Digest::default()));
+fn digest_of(engine: &RocksEngine, plan: &FoundingPlan) -> Result<Digest, recovery_disk::Error> {
+    let (ranges, sum) = (Mutex::new(recovery::plan::ranges(plan)), Mutex::new(Digest::default()));
     let next = || ranges.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work = || {
         while let Some((keys, _)) = next() {
-            let digest = founding_disk::digest(engine, &keys)?;
+            let digest = recovery_disk::digest(engine, &keys)?;
             *sum.lock().unwrap_or_else(PoisonError::into_inner) += digest;
         }
-        Ok::<_, founding_disk::Error>(())
+        Ok::<_, recovery_disk::Error>(())
     };
     thread::scope(|scope| {
         let workers = Vec::from_iter(
@@ -149,7 +149,7 @@ impl Halted {
         // A recovery loads the etcd keyspace again after a survey.
         self.loading = None;
         let (log, engine) = self.offline.open()?;
-        Ok(SurveyResponse { plan, ..founding_disk::survey(&log.reader(), &engine)? })
+        Ok(SurveyResponse { plan, ..recovery_disk::survey(&log.reader(), &engine)? })
     }
 
     /// Stores a plan. `certified` is the node that this one has a member's certificate for.
@@ -158,7 +158,7 @@ impl Halted {
         if let Some(own) = &self.plan {
             return if *own == plan { Ok(()) } else { Err(Refusal::OtherPlan(own.cluster_id.clone())) };
         }
-        founding_disk::check(&plan)?;
+        recovery_disk::check(&plan)?;
         let me = self.me_in(&plan)?;
         if certified.is_some_and(|certified| certified != me) {
             return Err(Refusal::Misfit("its certificate is for another node id"));
@@ -182,7 +182,7 @@ impl Halted {
             RocksEngine::open(&self.files.new_engine(), &self.offline.engine).map_err(Fault::from)?;
         if adopts {
             let (plan, log) = (self.plan_of(cluster_id)?, self.offline.open_log()?);
-            self.discarded = founding_disk::adopt(&log.reader(), &engine, plan, self.me_in(plan)?)?;
+            self.discarded = recovery_disk::adopt(&log.reader(), &engine, plan, self.me_in(plan)?)?;
         }
         Ok(engine)
     }
@@ -193,7 +193,7 @@ impl Halted {
             return Err(Refusal::Misfit("a recovery loads no rows"));
         }
         let me = self.me_in(plan)?;
-        self.add(cluster_id, |engine, plan| founding_disk::load(engine, plan, me, rows))
+        self.add(cluster_id, |engine, plan| recovery_disk::load(engine, plan, me, rows))
     }
 
     pub(crate) fn load_etcd(&mut self, cluster_id: &str, rows: &[Row]) -> Result<(), Refusal> {
@@ -214,7 +214,7 @@ impl Halted {
     fn add(
         &mut self,
         cluster_id: &str,
-        load: impl FnOnce(&RocksEngine, &FoundingPlan) -> Result<(), founding_disk::Error>,
+        load: impl FnOnce(&RocksEngine, &FoundingPlan) -> Result<(), recovery_disk::Error>,
     ) -> Result<(), Refusal> {
         self.check_plan(cluster_id)?;
         // The call is a repeated one, and the node has all rows.
@@ -245,7 +245,7 @@ impl Halted {
         }
         let mut log =
             DiskLogStore::open(&self.files.empty_new_log()?, &self.offline.log).map_err(Fault::from)?;
-        founding_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
+        recovery_disk::found(&mut log, &engine, plan, me, self.status.boot.counter)?;
         drop((log, engine));
         let response = PrepareResponse { discarded: std::mem::take(&mut self.discarded) };
         self.files.store_prepared(&response, etcd_digest)?;

@@ -414,7 +414,7 @@ mod tests {
             tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
             tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
         ];
-        let others = [proto::DESCRIPTORS, etcd_api::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
+        let others = [proto::DESCRIPTORS, etcd_proto::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
         let mut streams = BTreeSet::new();
         for descriptors in reflection.into_iter().chain(others) {
             for service in DescriptorPool::decode(descriptors).unwrap().services() {

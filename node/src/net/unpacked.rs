@@ -2,7 +2,7 @@
 //! hundreds of bytes in memory.
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::{Compare, RequestOp};
+use etcd_proto::etcdserverpb::{Compare, RequestOp};
 use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange};
 use proto::backup::v1::Row;
 use proto::peer::v1::NodeAddress;

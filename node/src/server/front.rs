@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Audience, Refusal};
-use etcd_api::etcdserverpb::kv_server::KvServer as EtcdKvServer;
+use etcd_proto::etcdserverpb::kv_server::KvServer as EtcdKvServer;
 use futures_util::future::MapOk;
 use futures_util::{FutureExt, TryFutureExt};
 use tokio::time::{Instant, sleep, timeout_at};

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use etcd_api::etcdserverpb::kv_server::KvServer as EtcdKvServer;
+use etcd_proto::etcdserverpb::kv_server::KvServer as EtcdKvServer;
 use futures_util::Stream;
 use futures_util::future::join_all;
 use proto::admin::v1::admin_server::AdminServer;

@@ -6,7 +6,7 @@ use proto::admin::v1::SurveyResponse;
 use store::storage::engine::Engine;
 use store::storage::log_store::LogReader;
 
-type Survey = Box<dyn Fn() -> Result<SurveyResponse, founding_disk::Error> + Send>;
+type Survey = Box<dyn Fn() -> Result<SurveyResponse, recovery_disk::Error> + Send>;
 
 /// Makes one survey at a time; cheap to clone. The default has no disk.
 #[derive(Clone, Default)]
@@ -14,11 +14,11 @@ pub(crate) struct Surveyor(Arc<Mutex<Option<Survey>>>);
 
 impl Surveyor {
     pub(super) fn new(log: impl LogReader + Send + 'static, engine: impl Engine + Send + 'static) -> Self {
-        Self(Arc::new(Mutex::new(Some(Box::new(move || founding_disk::survey(&log, &engine))))))
+        Self(Arc::new(Mutex::new(Some(Box::new(move || recovery_disk::survey(&log, &engine))))))
     }
 
     /// Returns `None` if the store has stopped.
-    pub(crate) fn survey(&self) -> Option<Result<SurveyResponse, founding_disk::Error>> {
+    pub(crate) fn survey(&self) -> Option<Result<SurveyResponse, recovery_disk::Error>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|survey| survey())
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
-use planner::{Doubt, NodeId, Observed, Uid};
+use operator_plan::{Doubt, NodeId, Observed, Uid};
 
 use super::Act;
 use crate::error::Error;

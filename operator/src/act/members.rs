@@ -1,6 +1,6 @@
 //! Changes of the members and of the layout, which the leader carries out.
 
-use planner::{Change, ClusterId, DiskId, LayoutChange, NodeId, Position, RegionsChange, Rule, Site};
+use operator_plan::{Change, ClusterId, DiskId, LayoutChange, NodeId, Position, RegionsChange, Rule, Site};
 use proto::admin::v1 as pb;
 use proto::admin::v1::set_layout_request::{Keys, Sites};
 

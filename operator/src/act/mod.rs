@@ -4,7 +4,7 @@ mod confirm;
 mod members;
 mod objects;
 
-use planner::Action;
+use operator_plan::Action;
 
 use crate::error::Error;
 use crate::live::Live;

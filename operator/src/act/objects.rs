@@ -5,7 +5,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use planner::{NodeId, Task, Uid};
+use operator_plan::{NodeId, Task, Uid};
 use serde_json::{Value, json};
 
 use super::Act;

@@ -133,7 +133,7 @@ fn detail(status: &Status) -> Option<AdminErrorDetail> {
 mod tests {
     use std::net::{Ipv4Addr, SocketAddrV4};
 
-    use planner::Failure;
+    use operator_plan::Failure;
     use proto::admin::v1::RangeSample;
     use tonic::Code;
 

@@ -42,13 +42,13 @@ pub struct RegionRule {
 impl RegionRule {
     /// Converts the rule. `None` if its digits are invalid, which the API server does not let through.
     #[must_use]
-    pub fn planned(self) -> Option<planner::Rule> {
+    pub fn planned(self) -> Option<operator_plan::Rule> {
         let Self { prefix, hex, regions, mut readers, local } = self;
         let prefix =
             if hex { HEXLOWER_PERMISSIVE.decode(prefix.as_bytes()).ok()? } else { prefix.into_bytes() };
         // Their order means nothing, so another one is no change.
         readers.sort();
-        Some(planner::Rule { prefix, regions, readers, local })
+        Some(operator_plan::Rule { prefix, regions, readers, local })
     }
 }
 

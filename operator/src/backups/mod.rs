@@ -30,7 +30,7 @@ use kube::runtime::controller::{self, Action as Next, Controller};
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::watcher;
 use kube::{Resource, ResourceExt};
-use planner::{Kind, Truth};
+use operator_plan::{Kind, Truth};
 use serde::Serialize;
 use serde_json::json;
 
@@ -166,7 +166,7 @@ impl State {
     /// Returns the conditions that replace `before`.
     fn conditions(self, is_ready: bool, object: &impl Resource, before: &[Condition]) -> Vec<Condition> {
         let status = if is_ready { Truth::True } else { Truth::False };
-        let ready = planner::Condition { kind: Kind::Ready, status, reason: self.0, message: self.1 };
+        let ready = operator_plan::Condition { kind: Kind::Ready, status, reason: self.0, message: self.1 };
         let generation = object.meta().generation.unwrap_or_default();
         status::merged(before, &[ready], generation, generation, Timestamp::now())
     }

@@ -17,7 +17,7 @@ pub enum Failure {
         /// The address of the Service.
         address: String,
         /// The error of the client.
-        source: client::Error,
+        source: kvcluster::Error,
     },
     /// The authority of the cluster cannot be stored for the client.
     #[error("cannot write the authority of the cluster to --authority-file: {0}")]

@@ -1,6 +1,6 @@
 //! The keys that the test writes and reads, through the same client as an application.
 
-use client::{Client, Tls};
+use kvcluster::{Client, Tls};
 use tokio::time::Instant;
 
 use super::wait::wait_until;

@@ -33,6 +33,6 @@ pub struct HelmTestOptions {
     #[arg(long)]
     pub authority_file: PathBuf,
     /// Time after which the test fails, as in `90s` or `5m`.
-    #[arg(long, default_value = "5m", value_parser = spelling::duration)]
+    #[arg(long, default_value = "5m", value_parser = user_input::duration)]
     pub timeout: Duration,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use k8s_openapi::api::coordination::v1::LeaseSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
-use planner::{Candidate, Claiming, Lease, Timing};
+use operator_plan::{Candidate, Claiming, Lease, Timing};
 
 /// What to do about the lease.
 #[derive(Clone, PartialEq, Debug)]

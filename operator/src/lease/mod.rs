@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 pub use claim::{Claim, NotHeld};
 pub use elector::{Decision, Elector};
-pub use planner::Timing;
+pub use operator_plan::Timing;
 
 use crate::clock;
 use crate::error::Error;

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Resource, ResourceExt};
-use planner::{ClusterId, Owners, Retention, Uid, Volume};
+use operator_plan::{ClusterId, Owners, Retention, Uid, Volume};
 use serde_json::{Value, json};
 
 use super::{annotations, labels, metadata, names, quantity};

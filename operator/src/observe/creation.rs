@@ -6,7 +6,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, ListParams};
-use planner::{Memory, NodeId};
+use operator_plan::{Memory, NodeId};
 
 use super::Sight;
 use crate::clock;

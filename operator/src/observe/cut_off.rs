@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use planner::NodeId;
+use operator_plan::NodeId;
 use proto::admin::v1::SecurityStatus;
 
 use super::Sight;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::{Node, NodeSelectorRequirement, PersistentVolume, PersistentVolumeClaim};
 use kube::ResourceExt;
 use kube::api::{Api, ListParams};
-use planner::{Memory, NodeId};
+use operator_plan::{Memory, NodeId};
 
 use super::Sight;
 use crate::clock;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
-use planner::{Look, MemberObjects, NodeId, Observed, Site};
+use operator_plan::{Look, MemberObjects, NodeId, Observed, Site};
 use proto::admin::v1::{NodeStatusResponse, SecurityStatus};
 
 pub use objects::is_ready;
@@ -154,11 +154,11 @@ impl Seen {
     /// Returns the input of a plan for this version of the KvCluster.
     #[must_use]
     pub fn observed(&self, cluster: &KvCluster) -> Observed {
-        let wanted = planner::Template(template_hash(&cluster.spec));
-        let by_meaning = |template: &mut planner::Template, has_tls_folder: bool| {
+        let wanted = operator_plan::Template(template_hash(&cluster.spec));
+        let by_meaning = |template: &mut operator_plan::Template, has_tls_folder: bool| {
             // The folder is not part of the hash, so that only pods without it are restarted, and only if it is needed.
             if cluster.spec.asks_for_tls() && !has_tls_folder {
-                *template = planner::Template("without certificates".to_owned());
+                *template = operator_plan::Template("without certificates".to_owned());
             } else if is_current(&cluster.spec, &template.0) {
                 template.clone_from(&wanted);
             }
@@ -172,7 +172,7 @@ impl Seen {
             pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template, in_pod));
             // A claim can be replaced by one in another region, and a person can add or remove the label.
             if let Some(assigned) = sight.claim.as_deref().map(region::of_claim) {
-                let elsewhere = || planner::Template("for another region".to_owned());
+                let elsewhere = || operator_plan::Template("for another region".to_owned());
                 if sight.set.as_deref().and_then(region::of_set) != assigned {
                     set.iter_mut().for_each(|set| set.template = elsewhere());
                 }
@@ -211,10 +211,10 @@ fn millis(duration: Duration) -> u64 {
 
 /// Converts the wishes of the user.
 #[must_use]
-pub fn spec(cluster: &KvCluster) -> planner::Spec {
+pub fn spec(cluster: &KvCluster) -> operator_plan::Spec {
     let spec = &cluster.spec;
     let ranges = spec.ranges.clone().unwrap_or_default();
-    planner::Spec {
+    operator_plan::Spec {
         generation: cluster.metadata.generation.unwrap_or_default(),
         replicas: spec.replicas,
         replication: spec.replication,
@@ -226,19 +226,22 @@ pub fn spec(cluster: &KvCluster) -> planner::Spec {
         deleting: cluster.metadata.deletion_timestamp.is_some(),
         volume_size: quantity::bytes(&spec.storage.size).unwrap_or_default(),
         retention: match spec.storage.retention {
-            api::Retention::Retain => planner::Retention::Retain,
-            api::Retention::Delete => planner::Retention::Delete,
+            api::Retention::Retain => operator_plan::Retention::Retain,
+            api::Retention::Delete => operator_plan::Retention::Delete,
         },
         retained_volumes: spec.retained_volumes.map(|wish| match wish {
-            api::RetainedVolumes::Adopt => planner::RetainedVolumes::Adopt,
-            api::RetainedVolumes::StartNew => planner::RetainedVolumes::StartNew,
+            api::RetainedVolumes::Adopt => operator_plan::RetainedVolumes::Adopt,
+            api::RetainedVolumes::StartNew => operator_plan::RetainedVolumes::StartNew,
         }),
         replace_after_millis: spec.replace_after.map(|after| millis(after.into())),
-        template: planner::Template(template_hash(spec)),
-        founding: planner::FoundingSpec {
+        template: operator_plan::Template(template_hash(spec)),
+        founding: operator_plan::FoundingSpec {
             restores: spec.restore_from.is_some(),
             if_exists: spec.restore_from.as_ref().is_some_and(api::RestoreFrom::may_find_nothing),
-            recover: cluster.annotations().get(planner::RECOVER).map(|text| planner::Request::parse(text)),
+            recover: cluster
+                .annotations()
+                .get(operator_plan::RECOVER)
+                .map(|text| operator_plan::Request::parse(text)),
         },
     }
 }

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 use kube::runtime::reflector::Store;
 use kube::{Resource, ResourceExt};
-use planner::{ClusterId, NodeId, Template, Uid, VolumeSize};
+use operator_plan::{ClusterId, NodeId, Template, Uid, VolumeSize};
 
 use super::Sight;
 use crate::api::KvCluster;
@@ -79,9 +79,9 @@ fn goes_with_another(object: &impl ResourceExt, cluster: &KvCluster) -> bool {
 }
 
 /// Converts the claim of a member.
-pub fn claim(sight: &Sight, cluster: &KvCluster) -> Option<planner::Claim> {
+pub fn claim(sight: &Sight, cluster: &KvCluster) -> Option<operator_plan::Claim> {
     let claim = sight.claim.as_deref()?;
-    Some(planner::Claim {
+    Some(operator_plan::Claim {
         uid: uid(claim),
         cluster_id: claim.labels().get(labels::CLUSTER_ID).cloned().map(ClusterId),
         region: objects::region::of_claim(claim).cloned(),
@@ -97,10 +97,10 @@ pub fn claim(sight: &Sight, cluster: &KvCluster) -> Option<planner::Claim> {
 }
 
 /// Converts a StatefulSet.
-pub fn set(set: &StatefulSet, cluster: &KvCluster) -> planner::Set {
+pub fn set(set: &StatefulSet, cluster: &KvCluster) -> operator_plan::Set {
     let replicas = set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
     let replace = set.annotations().get(annotations::REPLACE);
-    planner::Set {
+    operator_plan::Set {
         uid: uid(set),
         replicas: u32::try_from(replicas).unwrap_or_default(),
         template: if edits::are_in(set) { changed() } else { template(set) },
@@ -132,9 +132,9 @@ pub fn set_has_tls_folder(set: &StatefulSet) -> bool {
 }
 
 /// Converts the pod of a member.
-pub fn pod(pod: &Pod, set: Option<&StatefulSet>) -> planner::Pod {
+pub fn pod(pod: &Pod, set: Option<&StatefulSet>) -> operator_plan::Pod {
     let is_foreign = set.is_some_and(|set| edits::made(pod, set));
-    planner::Pod {
+    operator_plan::Pod {
         uid: uid(pod),
         ready: is_ready(pod),
         template: if is_foreign { changed() } else { template(pod) },
@@ -198,7 +198,7 @@ mod tests {
 
     use super::*;
 
-    fn planned(pod: &Pod) -> planner::Pod {
+    fn planned(pod: &Pod) -> operator_plan::Pod {
         super::pod(pod, None)
     }
 

@@ -1,6 +1,6 @@
 //! Converts what a leader reports about regions.
 
-use planner::{NodeId, Regions, Rule, RuleReport, RuleState};
+use operator_plan::{NodeId, Regions, Rule, RuleReport, RuleState};
 use proto::admin::v1::rule_status::State;
 use proto::admin::v1::{self as pb, NodeStatusResponse};
 

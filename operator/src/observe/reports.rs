@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use planner::{
+use operator_plan::{
     Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Origin, Placement, Position, Ranges,
     Report, ReportedState, Restored, Role, Site, Tolerance,
 };
@@ -63,7 +63,7 @@ async fn status(sight: &mut Sight, dialer: &Dialer) -> Option<Result<NodeStatusR
 
 /// Returns the status if it comes from the member at `address`.
 fn own(status: NodeStatusResponse, address: &str) -> Result<NodeStatusResponse, String> {
-    if planner::is_from(&status.peer_address, address) {
+    if operator_plan::is_from(&status.peer_address, address) {
         Ok(status)
     } else {
         Err(format!("{} answers at the address of its pod", status.peer_address))

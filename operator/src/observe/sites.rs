@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt;
 use kube::api::{Api, ListParams};
-use planner::{NodeId, Site};
+use operator_plan::{NodeId, Site};
 
 use super::Sight;
 use crate::clock;

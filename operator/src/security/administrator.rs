@@ -3,7 +3,7 @@
 use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
-use planner::security::Trust;
+use operator_plan::security::Trust;
 
 use super::keyring::Keyring;
 use super::secret::{self, PAIR};

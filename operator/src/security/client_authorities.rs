@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use certificates::files;
 use k8s_openapi::api::core::v1::Secret;
-use planner::Fingerprint;
-use planner::security::Trust;
+use operator_plan::Fingerprint;
+use operator_plan::security::Trust;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use certificates::{Chain, Pair, files};
 use kube::Resource;
-use planner::security::{Trouble, Trust, Validity};
+use operator_plan::security::{Trouble, Trust, Validity};
 
 use super::client_authorities::ClientAuthorities;
 use super::secret::{self, SERVER_PAIR};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use certificates::{Pair, Purpose};
-use planner::{Fingerprint, NodeId};
+use operator_plan::{Fingerprint, NodeId};
 
 use super::stored::{Stored, kept_in_status};
 use super::{input, secret};

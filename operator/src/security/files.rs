@@ -3,8 +3,8 @@
 use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::{Resource, ResourceExt};
-use planner::NodeId;
-use planner::security::Trust;
+use operator_plan::NodeId;
+use operator_plan::security::Trust;
 use serde_json::json;
 
 use super::client_authorities::ClientAuthorities;

@@ -2,7 +2,7 @@
 
 use certificates::{GATEWAY, Purpose};
 use k8s_openapi::api::core::v1::Secret;
-use planner::security::Trust;
+use operator_plan::security::Trust;
 use proto::admin::v1 as pb;
 
 use super::Security;

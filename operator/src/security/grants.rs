@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use planner::{Condition, Kind, Truth};
+use operator_plan::{Condition, Kind, Truth};
 use prost::Message;
 use proto::admin::v1 as pb;
 use serde_json::json;

@@ -1,14 +1,14 @@
-//! Converts the spec, the Secrets and the reports of nodes to the input of `planner::security`.
+//! Converts the spec, the Secrets and the reports of nodes to the input of `operator_plan::security`.
 
 use std::collections::BTreeMap;
 
 use certificates::Pair;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use planner::security::{
+use operator_plan::security::{
     Access, Authority, Holder, Lifetimes, Loaded, MemberModes, Modes, Situation, Source, Tls, Trust,
 };
-use planner::{Fingerprint, NodeId};
+use operator_plan::{Fingerprint, NodeId};
 use proto::admin::v1 as pb;
 
 use super::keyring::{self, Keyring};

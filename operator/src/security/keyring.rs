@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use certificates::{About, Authority, Pair, Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
-use planner::Fingerprint;
-use planner::security::{Kept, Trust, Validity};
+use operator_plan::Fingerprint;
+use operator_plan::security::{Kept, Trust, Validity};
 use time::Duration;
 
 use super::secret::{self, Entries, PAIR};

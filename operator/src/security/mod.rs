@@ -1,4 +1,4 @@
-//! Certificates, modes and grants of a cluster. `planner::security` decides on their order.
+//! Certificates, modes and grants of a cluster. `operator_plan::security` decides on their order.
 //!
 //! ```text
 //!   stored         the Secrets, read at the start of each pass; secret has the helpers for all of them
@@ -34,7 +34,7 @@ mod superuser;
 mod supplied;
 pub mod worker;
 
-use planner::security::{Findings, Situation, Trouble};
+use operator_plan::security::{Findings, Situation, Trouble};
 
 pub use dial::Dialer;
 pub use issuer::Issuer;

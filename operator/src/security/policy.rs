@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use kube::{Resource, ResourceExt};
-use planner::Uid;
-use planner::security::{Access, Modes, Situation, Tls, Trouble};
+use operator_plan::Uid;
+use operator_plan::security::{Access, Modes, Situation, Tls, Trouble};
 use proto::admin::v1 as pb;
 
 use super::grants::Grants;

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use planner::security::{Rotation, Trouble, Trust, Validity};
+use operator_plan::security::{Rotation, Trouble, Trust, Validity};
 
 use super::custom::Custom;
 use super::keyring::Keyring;

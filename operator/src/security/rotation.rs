@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use certificates::{Authority, Pair, files};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Resource, ResourceExt};
-use planner::security::{Kept, Rotation, Source, Trust};
+use operator_plan::security::{Kept, Rotation, Source, Trust};
 
 use super::keyring::{self, Keyring};
 use super::{Outcome, Security, Stored, input, secret, supplied};

@@ -6,8 +6,8 @@ use std::fmt;
 use futures_util::future::try_join_all;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
-use planner::NodeId;
-use planner::security::{Certificate, Kept};
+use operator_plan::NodeId;
+use operator_plan::security::{Certificate, Kept};
 
 use super::keyring::{self, Keyring};
 use super::secret::{self, PAIR};

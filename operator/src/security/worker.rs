@@ -3,8 +3,8 @@
 use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
-use planner::Fingerprint;
-use planner::security::Trust;
+use operator_plan::Fingerprint;
+use operator_plan::security::Trust;
 
 use super::keyring::{self, Keyring};
 use super::secret::{self, Entries, PAIR};

@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::Resource;
-use planner::{Kind, Plan, Recorded, Truth};
+use operator_plan::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
 use super::{conditions, founding, members, ranges};

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
-use planner::{Kind, Truth};
+use operator_plan::{Kind, Truth};
 
 /// Maximum length of a message in characters. The choices that a failed restore lists must fit.
 const MOST_MESSAGE: usize = 5_000;
@@ -41,7 +41,7 @@ pub(super) fn shortened(message: &str) -> String {
 #[must_use]
 pub fn merged(
     before: &[Condition],
-    plan: &[planner::Condition],
+    plan: &[operator_plan::Condition],
     generation: i64,
     available_at: i64,
     now: Timestamp,
@@ -70,8 +70,8 @@ mod tests {
         Timestamp::from_second(second).unwrap()
     }
 
-    fn condition(kind: Kind, status: Truth) -> planner::Condition {
-        planner::Condition { kind, status, reason: "Because", message: String::new() }
+    fn condition(kind: Kind, status: Truth) -> operator_plan::Condition {
+        operator_plan::Condition { kind, status, reason: "Because", message: String::new() }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use planner::{Accepted, ClusterId, FoundingRecord, NodeId, Offer, Restored};
+use operator_plan::{Accepted, ClusterId, FoundingRecord, NodeId, Offer, Restored};
 
 use crate::api::{AcceptedPlan, KvClusterStatus, RecoveryPlan, RecoveryStatus, RestoreStatus};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use planner::{NodeId, Plan};
+use operator_plan::{NodeId, Plan};
 use proto::admin::v1::{Member, MemberRole, NodeStatusResponse};
 
 use crate::api::{self, KvCluster, MemberStatus};

@@ -1,6 +1,6 @@
 //! Classifies the changes of a status.
 
-use planner::News;
+use operator_plan::News;
 
 use crate::api::{KvClusterStatus, MemberStatus, RangesStatus};
 

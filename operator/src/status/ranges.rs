@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use planner::RangeSummary;
+use operator_plan::RangeSummary;
 use proto::admin::v1::range_move::Reason;
 use proto::admin::v1::{Placement, RangeMove};
 

@@ -1,6 +1,6 @@
 //! Converts what the planner records in the status for later passes.
 
-use planner::{ClusterId, DiskId, Kind, NodeId, Position, Recorded};
+use operator_plan::{ClusterId, DiskId, Kind, NodeId, Position, Recorded};
 
 use crate::api::{Configuration, FirstMember, KvCluster, KvClusterStatus};
 

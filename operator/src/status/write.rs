@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use kube::{Resource, ResourceExt};
-use planner::{Kind, Truth, Version};
+use operator_plan::{Kind, Truth, Version};
 use serde_json::json;
 
 use super::conditions;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use planner::{Accepted, JobState, NodeId, Offer, Task, Uid};
+use operator_plan::{Accepted, JobState, NodeId, Offer, Task, Uid};
 
 use super::outcome::in_fields;
 use super::{
@@ -158,7 +158,7 @@ impl SeenJob {
 
     /// Returns the input of a plan.
     #[must_use]
-    pub fn planned(&self, cluster: &KvCluster) -> planner::Job {
+    pub fn planned(&self, cluster: &KvCluster) -> operator_plan::Job {
         let Self { job, outcome } = self;
         let noted = |key| job.annotations().get(key).cloned().unwrap_or_default();
         let state = match outcome {
@@ -172,7 +172,7 @@ impl SeenJob {
         };
         // If its pod is gone with the summary, the command is simply repeated.
         let has_given_up = has_failed(job) || (has_ended(job) && !matches!(outcome, Outcome::Succeeded(..)));
-        planner::Job {
+        operator_plan::Job {
             name: job.name_any(),
             uid: Uid(job.uid().unwrap_or_default()),
             task: noted(annotations::TASK),

@@ -8,7 +8,7 @@ use operator::controller::Context;
 use operator::memory::Memory;
 use operator::objects::{Platform, labels};
 use operator::workers::tasks;
-use planner::{NodeId, Task};
+use operator_plan::{NodeId, Task};
 use serde_json::{Value, json};
 
 use super::security::edit;

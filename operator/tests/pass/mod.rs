@@ -29,7 +29,7 @@ use operator::live::Live;
 use operator::memory::Memory;
 use operator::objects::{annotations, labels, template_hash};
 use operator::observe::Seen;
-use planner::{Action, Change, NodeId, Observed, Uid, plan};
+use operator_plan::{Action, Change, NodeId, Observed, Uid, plan};
 use proto::admin::v1::NodeStatusResponse;
 use serde_json::{Value, json};
 

@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use client::{Client, Scan};
-use etcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use etcd_api::etcdserverpb::request_op::Request;
-use etcd_api::etcdserverpb::response_op::Response;
-use etcd_api::etcdserverpb::{
+use etcd_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use etcd_proto::etcdserverpb::request_op::Request;
+use etcd_proto::etcdserverpb::response_op::Response;
+use etcd_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse, PutRequest, RangeRequest,
     RequestOp, TxnRequest, TxnResponse,
 };
 use futures_util::future::try_join_all;
+use kvcluster::{Client, Scan};
 use serde::Serialize;
 
 use crate::arguments::{Servers, above_zero, listed, positive};

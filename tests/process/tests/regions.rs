@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{Client, Consistency};
+use kvcluster::{Client, Consistency};
 use proto::admin::v1::Rule;
 use proto::v1::consistency::Level;
 use proto::v1::{self, GetRequest};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use founding::recovery::Condition;
-use founding::{Keys, plan};
 use proto::admin::v1::{CopyId, KeySpan, RangeCopy, Replayed, SurveyResponse, SurveyedLock};
 use raft::RangeId;
+use recovery::recovery::Condition;
+use recovery::{Keys, plan};
 use store::command::effects::Body;
 use store::command::request::{Content, Event};
 use store::storage::engine::{Cursor, Engine, View};

@@ -4,10 +4,10 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use founding::plan::Beginning;
-use founding::recovery::{Assessment, Condition, Unjudgeable, assess};
 use proto::admin::v1::{FoundingPlan, SurveyResponse};
 use raft::RoleKind;
+use recovery::plan::Beginning;
+use recovery::recovery::{Assessment, Condition, Unjudgeable, assess};
 use store::replica::{Now, Settings};
 use store::snapshot_worker::finish_open_intents;
 use store::storage::log_store::LogStore;
@@ -59,7 +59,7 @@ impl Drill {
         for host in world.hosts.iter().filter(|_| rng.per_mille(survival)) {
             disks.extend(halt(host, world, now)?);
         }
-        let survey = |disk: &Disk| founding_disk::survey(&disk.log.reader(), &disk.engine);
+        let survey = |disk: &Disk| recovery_disk::survey(&disk.log.reader(), &disk.engine);
         let surveys = disks.iter().map(survey).collect::<Result<Vec<_>, _>>().map_err(failed)?;
         let assessment = match assess(&surveys) {
             Err(Unjudgeable::NoData) => return Ok(None),
@@ -69,7 +69,7 @@ impl Drill {
             Beginning { cluster_id: "e".repeat(32), wall_millis: now.wall_millis, clock_above: 0 };
         let plan = assessment.plan(&beginning, &assessment.hash()).map_err(failed)?;
         for (disk, survey) in disks.iter().zip(&surveys) {
-            founding_disk::adopt(&disk.log.reader(), &disk.engine, &plan, survey.node).map_err(failed)?;
+            recovery_disk::adopt(&disk.log.reader(), &disk.engine, &plan, survey.node).map_err(failed)?;
         }
         if let Some(source) = surveys.iter().position(|survey| survey.node == plan.etcd_source) {
             etcd::copy(&plan, &disks[source], &disks)?;
@@ -77,7 +77,7 @@ impl Drill {
         for (disk, survey) in disks.iter_mut().zip(&surveys) {
             drop(std::mem::take(&mut disk.log));
             let boot = disk.boots();
-            founding_disk::found(&mut disk.log, &disk.engine, &plan, survey.node, boot).map_err(failed)?;
+            recovery_disk::found(&mut disk.log, &disk.engine, &plan, survey.node, boot).map_err(failed)?;
             *disk = disk.durable_copy();
         }
         let mut settings = Settings { supported: ClusterVersion::NEWEST, ..world.plan.settings.clone() };

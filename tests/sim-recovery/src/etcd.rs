@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use founding_disk::etcd;
 use proto::admin::v1::FoundingPlan;
 use proto::backup::v1::Row;
+use recovery_disk::etcd;
 use store::command::effects::Body;
 use store::command::etcd::{KeyRange, KeyValue, NO_LEASE, REVISION_JUMP};
 use store::range::etcd::Reader;

@@ -18,8 +18,8 @@ mod serve;
 use std::process::ExitCode;
 
 use clap::Parser;
-use founding::canary as of_plan;
-use founding_disk::canary as of_disk;
+use recovery::mutant as of_plan;
+use recovery_disk::mutant as of_disk;
 use sim::cli::Command;
 use sim::kit::coverage::{Counts, Table};
 use sim::kit::run::{Job, Report, Simulation, guarded};
@@ -69,11 +69,11 @@ marks! {
 
 /// A bug in the plan of a recovery, or in what a node does for it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Canary {
+enum Mutant {
     /// In the plan.
-    Plan(of_plan::Canary),
+    Plan(of_plan::Mutant),
     /// On the disk.
-    Disk(of_disk::Canary),
+    Disk(of_disk::Mutant),
 }
 
 /// Recoveries from the disks of whole nodes.
@@ -81,15 +81,15 @@ enum Canary {
 struct Recoveries;
 
 impl Simulation for Recoveries {
-    type Canary = Canary;
+    type Mutant = Mutant;
 
     const COMMAND: &str = "sim-recovery -- ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 5_000;
 
-    fn canaries() -> Vec<(&'static str, Canary)> {
-        let of_plan = of_plan::Canary::ALL.iter().map(|of| (of.name(), Canary::Plan(*of)));
-        of_plan.chain(of_disk::Canary::ALL.iter().map(|of| (of.name(), Canary::Disk(*of)))).collect()
+    fn mutants() -> Vec<(&'static str, Mutant)> {
+        let of_plan = of_plan::Mutant::ALL.iter().map(|of| (of.name(), Mutant::Plan(*of)));
+        of_plan.chain(of_disk::Mutant::ALL.iter().map(|of| (of.name(), Mutant::Disk(*of)))).collect()
     }
 
     fn faults(seed: u64) -> Vec<Fault> {
@@ -97,15 +97,15 @@ impl Simulation for Recoveries {
     }
 
     fn run(job: &Job<Self>) -> Report {
-        let _planted = match job.canary {
-            Some(Canary::Plan(canary)) => (Some(of_plan::Planted::new(Some(canary))), None),
-            Some(Canary::Disk(canary)) => (None, Some(of_disk::Planted::new(Some(canary)))),
+        let _planted = match job.mutant {
+            Some(Mutant::Plan(mutant)) => (Some(of_plan::Planted::new(Some(mutant))), None),
+            Some(Mutant::Disk(mutant)) => (None, Some(of_disk::Planted::new(Some(mutant)))),
             None => (None, None),
         };
         let (mut report, mut counts, mut checked) = (Report::default(), Counts::default(), 0);
         let mut plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
         // Its clients would only slow down the hunt for planted bugs.
-        if Plan::has_etcd(job.seed) && job.canary.is_none() {
+        if Plan::has_etcd(job.seed) && job.mutant.is_none() {
             plan.add_etcd(job.seed);
         }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {

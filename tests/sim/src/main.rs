@@ -26,10 +26,10 @@ enum Subject {
     Groups(Command),
     /// Explore every reachable state of small groups.
     Explore,
-    /// Simulate whole nodes instead of Raft groups: `run`, `replay` and `canaries`.
+    /// Simulate whole nodes instead of Raft groups: `run`, `replay` and `mutants`.
     #[command(subcommand, arg_required_else_help = true)]
     Store(Command),
-    /// Simulate clusters under the planner: `run`, `replay` and `canaries`.
+    /// Simulate clusters under the planner: `run`, `replay` and `mutants`.
     #[command(subcommand, arg_required_else_help = true)]
     Plan(Command),
 }

@@ -1,6 +1,6 @@
 //! Tests the simulator itself: runs are deterministic, planted bugs are found, and failing runs are shrunk.
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use sim::groups::Groups;
 use sim::kit::run::{Job, Report, Simulation};
 use sim::kit::shrink::shrink;
@@ -29,7 +29,7 @@ fn seeds_differ() {
 
 #[test]
 fn a_planted_bug_fails_and_its_run_is_shrunk() {
-    let planted = |seed| Job { canary: Some(Canary::LeadsBeforeDurability), ..Job::of(seed) };
+    let planted = |seed| Job { mutant: Some(Mutant::LeadsBeforeDurability), ..Job::of(seed) };
     let failing = |job: &Job<Groups>| Groups::run(job).violation.map(|violation| violation.invariant);
     let job = (0..100).map(planted).find(|job| failing(job).is_some()).expect("the bug is found");
     let small = shrink(&job);
@@ -76,7 +76,7 @@ fn a_watch_that_gets_one_event_in_each_pass_has_time_to_catch_up() {
 
 #[test]
 fn a_bug_planted_in_the_store_is_found_and_removed_after_the_run() {
-    let job = |seed| Job { canary: Some(store::canary::Canary::TornBatch), ..Job::of(seed) };
+    let job = |seed| Job { mutant: Some(store::mutant::Mutant::TornBatch), ..Job::of(seed) };
     let failing = |job: &Job<Nodes>| Nodes::run(job).violation.map(|violation| violation.invariant);
     let found = (0..100).map(job).find(|job| failing(job).is_some()).expect("the bug is found");
     assert_eq!(failing(&Job::of(found.seed)), None, "without the bug the seed passes");

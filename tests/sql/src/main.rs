@@ -48,7 +48,7 @@ enum Command {
         seeds: u64,
         /// Plants the known bug with this name.
         #[arg(long, value_parser = sim::Bug::named)]
-        canary: Option<sim::Bug>,
+        mutant: Option<sim::Bug>,
     },
 }
 
@@ -64,7 +64,7 @@ async fn main() -> ExitCode {
         }
         Command::Generate { first, seeds } => generate(first, seeds).await,
         Command::Corpus { path } => corpus(&path).await,
-        Command::Simulate { first, seeds, canary } => simulate(first, seeds, canary),
+        Command::Simulate { first, seeds, mutant } => simulate(first, seeds, mutant),
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use client::{Client, Scan};
+use kvcluster::{Client, Scan};
 use sql_catalog::keys;
 use sql_tests::{Connection, Gateway, Protocol};
 use testing::{Signal, wait_until};

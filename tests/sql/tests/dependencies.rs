@@ -40,7 +40,7 @@ fn sessions_need_no_runtime() {
 
 #[test]
 fn the_gateway_ships_without_planted_bugs() {
-    let has_bugs = |package| crates_of(package).iter().any(|(_, features)| features.contains("canary"));
+    let has_bugs = |package| crates_of(package).iter().any(|(_, features)| features.contains("mutant"));
     assert!(has_bugs("sql-tests"));
     assert!(!has_bugs("sql"));
 }

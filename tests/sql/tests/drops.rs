@@ -1,6 +1,6 @@
 //! The data that `DROP` and `TRUNCATE` leave to the background.
 
-use client::{Scan, Watch};
+use kvcluster::{Scan, Watch};
 use sql_catalog::keys;
 use sql_tests::Gateway;
 

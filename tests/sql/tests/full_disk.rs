@@ -1,6 +1,6 @@
 //! A real node below its disk reserve. The simulation tries many more statements, and the cleanup after failed ones.
 
-use client::{Error, Scan, Write};
+use kvcluster::{Error, Scan, Write};
 use sql_catalog::keys;
 use sql_tests::Gateway;
 use testing::{Cluster, Filler, Options, SmallDisk, wait_until};

@@ -46,7 +46,7 @@ async fn another_gateway_ends_the_commit_of_one_that_has_died() {
     let second = Gateway::start(&cluster, &[]).await;
     let (mut large, mut other) = (first.connect().await, second.connect().await);
     large.rows(SETUP).await;
-    let client = client::Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap();
+    let client = kvcluster::Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap();
     let is_locked = async || client.get(keys::LOCK).await.unwrap().value.map(drop);
     let kill = async {
         wait_until("the table is locked", is_locked).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::Client;
+use kvcluster::Client;
 use sql_tests::{Connection, Gateway};
 use testing::{Cluster, Options, Signal, free_address, get, wait_until};
 

@@ -1,7 +1,7 @@
 //! Ids and sequences after a forced recovery. The simulation tries more ways to lose writes.
 
 use bytes::Bytes;
-use client::Scan;
+use kvcluster::Scan;
 use sql_catalog::keys;
 use sql_tests::{Connection, Gateway};
 use testing::{Cluster, Options, wait_until};

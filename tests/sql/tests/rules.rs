@@ -1,6 +1,6 @@
 //! Tables under the rules that place keys in regions.
 
-use client::Scan;
+use kvcluster::Scan;
 use sql_tests::Gateway;
 
 use crate::operation::{client, kvctl};

@@ -1,10 +1,10 @@
 //! Clients for etcd's API.
 
-use etcd_api::etcdserverpb::kv_client::KvClient;
-use etcd_api::etcdserverpb::lease_client::LeaseClient;
-use etcd_api::etcdserverpb::watch_client::WatchClient;
-use etcd_api::etcdserverpb::{LeaseGrantRequest, PutRequest, RangeRequest, RangeResponse};
-use etcd_api::mvccpb::KeyValue;
+use etcd_proto::etcdserverpb::kv_client::KvClient;
+use etcd_proto::etcdserverpb::lease_client::LeaseClient;
+use etcd_proto::etcdserverpb::watch_client::WatchClient;
+use etcd_proto::etcdserverpb::{LeaseGrantRequest, PutRequest, RangeRequest, RangeResponse};
+use etcd_proto::mvccpb::KeyValue;
 use tonic::transport::Channel;
 
 /// A connection to the port for etcd's API. Its calls panic if they fail.

@@ -15,7 +15,6 @@ use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
 use proto::v1::kv_client::KvClient;
 use rustix::process::Signal;
-use store::types::ClusterVersion;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::etcd::Etcd;
@@ -24,6 +23,9 @@ use crate::ports::free_address;
 
 /// The default timeout of tests that wait for something.
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Not imported from `store`, because every change there would then rebuild the tests of all programs.
+const NEWEST_CLUSTER_VERSION: u32 = 12;
 
 /// Returns the path of `kv-node`: the value of `KV_NODE_BINARY`, or the program that cargo has built.
 ///
@@ -34,15 +36,16 @@ pub fn kv_node() -> PathBuf {
     std::env::var_os("KV_NODE_BINARY").map_or_else(|| built("kv-node"), PathBuf::from)
 }
 
-/// Returns the path of a program that cargo has built, such as `examples/lock`. It is in one of the folders above the
-/// running test, but cargo does not promise which.
+/// Returns the path of a program that cargo has built, such as `examples/lock`. It is in the folder that
+/// `KVCLUSTER_PROGRAMS` names, or else in one of the folders above the running test, but cargo does not promise which.
 ///
 /// # Panics
 /// Panics if the program was not built.
 #[must_use]
 pub fn built(program: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let mut paths = test.ancestors().map(|folder| folder.join(program));
+    let chosen = std::env::var_os("KVCLUSTER_PROGRAMS").map(PathBuf::from);
+    let mut paths = chosen.as_deref().into_iter().chain(test.ancestors()).map(|folder| folder.join(program));
     paths.find(|path| path.is_file()).unwrap_or_else(|| panic!("there is no {program}: run dev/build first"))
 }
 
@@ -210,7 +213,7 @@ impl NodeProcess {
     /// Waits until the node has the newest cluster version.
     pub(crate) async fn wait_upgraded(&self) {
         let look =
-            async || self.status().await.filter(|status| status.cluster_version == ClusterVersion::NEWEST.0);
+            async || self.status().await.filter(|status| status.cluster_version == NEWEST_CLUSTER_VERSION);
         wait_until("the node has the newest cluster version", look).await;
     }
 

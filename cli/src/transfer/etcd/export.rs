@@ -7,15 +7,15 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::status_message;
-use etcd_api::etcdserverpb::kv_client::KvClient;
-use etcd_api::etcdserverpb::lease_client::LeaseClient;
-use etcd_api::etcdserverpb::{LeaseLeasesRequest, LeaseTimeToLiveRequest, RangeRequest, RangeResponse};
-use etcd_api::mvccpb::KeyValue;
-use founding::etcd::Item;
+use etcd_proto::etcdserverpb::kv_client::KvClient;
+use etcd_proto::etcdserverpb::lease_client::LeaseClient;
+use etcd_proto::etcdserverpb::{LeaseLeasesRequest, LeaseTimeToLiveRequest, RangeRequest, RangeResponse};
+use etcd_proto::mvccpb::KeyValue;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use kvcluster::status_message;
 use prost::Message;
 use proto::backup::v1::{EtcdLease, EtcdValue};
+use recovery::etcd::Item;
 use tonic::{Code, Response, Status};
 
 use crate::admin::call::{patiently, refusal};

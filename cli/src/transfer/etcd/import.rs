@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
-use founding::etcd::Item;
 use proto::admin::v1::ImportEtcdRequest;
 use proto::admin::v1::import_etcd_request::{Begin, Empty, Step};
 use proto::backup::v1::{Row, Rows};
+use recovery::etcd::Item;
 
 use crate::admin::call::leader;
 use crate::args::Connection;

@@ -1,4 +1,4 @@
-//! Exports the keyspace of an etcd or of a KvCluster, and imports it. The files have the rows of [`founding::etcd`].
+//! Exports the keyspace of an etcd or of a KvCluster, and imports it. The files have the rows of [`recovery::etcd`].
 
 mod export;
 mod import;

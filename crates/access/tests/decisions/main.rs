@@ -12,7 +12,7 @@ use std::panic::catch_unwind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::canary::{Canary, Planted};
+use access::mutant::{Mutant, Planted};
 use access::{Caller, Gate, Rules, Standing};
 use bytes::Bytes;
 use proto::admin::v1::{AccessMode, Grant, MemberTls, Policy, StoredPolicy, Verb};
@@ -44,32 +44,32 @@ fn gate(version: u64, policy: Policy, stage: MemberTls) -> Gate {
 
 #[test]
 fn every_planted_bug_is_caught() {
-    for canary in Canary::ALL {
-        let test: fn() = match canary {
-            Canary::ForwardedUnchecked
-            | Canary::PrefixAsText
-            | Canary::RangeEndsOutside
-            | Canary::ConditionUnchecked => keys::a_request_passes_exactly_if_all_its_keys_are_granted,
-            Canary::WatchOutlivesGrant => keys::a_watch_ends_with_the_right_to_any_of_its_keys,
-            Canary::NamelessIsAnonymous => keys::forwarded_requests_need_a_name_once_access_is_enforced,
-            Canary::ExpiredTokenCached | Canary::WithdrawnKeyCached => {
+    for mutant in Mutant::ALL {
+        let test: fn() = match mutant {
+            Mutant::ForwardedUnchecked
+            | Mutant::PrefixAsText
+            | Mutant::RangeEndsOutside
+            | Mutant::ConditionUnchecked => keys::a_request_passes_exactly_if_all_its_keys_are_granted,
+            Mutant::WatchOutlivesGrant => keys::a_watch_ends_with_the_right_to_any_of_its_keys,
+            Mutant::NamelessIsAnonymous => keys::forwarded_requests_need_a_name_once_access_is_enforced,
+            Mutant::ExpiredTokenCached | Mutant::WithdrawnKeyCached => {
                 tokens::a_known_token_ends_like_a_new_one
             }
-            Canary::FormerIssuerStays => tokens::a_replaced_issuer_is_trusted_for_a_day,
-            Canary::WithdrawnKeyInherited => tokens::withdrawn_keys_and_removed_issuers_end_at_once,
-            Canary::AudienceIgnored | Canary::PlainTokenAccepted => {
+            Mutant::FormerIssuerStays => tokens::a_replaced_issuer_is_trusted_for_a_day,
+            Mutant::WithdrawnKeyInherited => tokens::withdrawn_keys_and_removed_issuers_end_at_once,
+            Mutant::AudienceIgnored | Mutant::PlainTokenAccepted => {
                 tokens::wrong_tokens_are_refused_with_their_cause
             }
-            Canary::OldRulesStayInUse | Canary::UnconfirmedRulesUsed => {
+            Mutant::OldRulesStayInUse | Mutant::UnconfirmedRulesUsed => {
                 standing::keys_are_served_only_by_recent_rules
             }
-            Canary::RemovedMemberAccepted => standing::only_members_known_to_be_removed_are_refused,
-            Canary::StrangerAdministers => standing::no_stranger_administers_in_any_mode,
-            Canary::StrangerClaims => standing::no_stranger_claims_an_empty_node,
-            Canary::StageWithoutMembers => stages::members_understand_each_other_through_all_changes,
+            Mutant::RemovedMemberAccepted => standing::only_members_known_to_be_removed_are_refused,
+            Mutant::StrangerAdministers => standing::no_stranger_administers_in_any_mode,
+            Mutant::StrangerClaims => standing::no_stranger_claims_an_empty_node,
+            Mutant::StageWithoutMembers => stages::members_understand_each_other_through_all_changes,
         };
-        let _planted = Planted::new(Some(*canary));
-        assert!(catch_unwind(test).is_err(), "{canary:?} was not caught");
+        let _planted = Planted::new(Some(*mutant));
+        assert!(catch_unwind(test).is_err(), "{mutant:?} was not caught");
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{HOUR, UNFINISHED};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::Folder;
 use crate::{Base, Catalog, Layer};
 
@@ -26,7 +26,7 @@ impl Window {
     pub(super) fn expired(self, catalog: &Catalog) -> Vec<Folder> {
         let mut kept = self.needed(catalog);
         // A layer that has lost files stands in for no other.
-        let intact = catalog.intact().filter(|_| !planted(Canary::DamagedBaseCounts));
+        let intact = catalog.intact().filter(|_| !planted(Mutant::DamagedBaseCounts));
         kept.extend(intact.iter().flat_map(|intact| self.needed(intact)));
         let layers = catalog.layers.iter().filter(|layer| !kept.contains(&layer.id));
         // Plain layers need each other, and no encrypted one needs them.
@@ -54,12 +54,12 @@ impl Window {
             .filter(|(at, of)| of.head.wall_millis >= cutoff || Some(*at) >= newest)
         {
             let before = branch.bases.iter().rposition(|base| is_before(base.layer));
-            let first = before.map_or(0, |before| before + usize::from(planted(Canary::NeededBasePruned)));
+            let first = before.map_or(0, |before| before + usize::from(planted(Mutant::NeededBasePruned)));
             let steps_before = before.and(branch.bases.get(first)).map_or(0, |base| base.steps_before);
             kept.extend(branch.bases[first..].iter().map(|Base { layer, .. }| &layer.id));
             kept.extend(branch.changes().skip(steps_before).map(|layer| &layer.id));
         }
-        let last_before = catalog.bases().rfind(|base| is_before(base) && !planted(Canary::NeededBasePruned));
+        let last_before = catalog.bases().rfind(|base| is_before(base) && !planted(Mutant::NeededBasePruned));
         let verified = catalog.bases().rfind(|base| base.verification.is_some());
         kept.extend(last_before.into_iter().chain(verified).map(|base| &base.id));
         let parts = catalog.folded().into_iter();

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use proto::backup::v1::Schedule;
 
-use crate::canary::{Canary, planted};
 use crate::lineage::Lineage;
+use crate::mutant::{Mutant, planted};
 use crate::storage::{Folder, Storage};
 use crate::{Catalog, Error, Layer, Time, Unreadable};
 use expiry::Window;
@@ -44,7 +44,7 @@ fn millis(duration: Duration) -> u64 {
 /// Returns the time from which ages count back. The clock may be far ahead, and nothing that is deleted comes back.
 fn present(catalog: &Catalog, Time(now): Time) -> u64 {
     let newest = catalog.layers.iter().map(|layer| layer.wall_millis).max();
-    let newest = newest.filter(|_| !planted(Canary::FastClockPrunes));
+    let newest = newest.filter(|_| !planted(Mutant::FastClockPrunes));
     newest.map_or(now, |newest| now.min(newest.saturating_add(PAST_NEWEST)))
 }
 
@@ -132,7 +132,7 @@ pub async fn prune(
     let (present, asked) = (present(&own, now), keep_for.map_or(u64::MAX, millis));
     let records = if keep_for.is_some() { storage.records(&family.scheduled).await? } else { Vec::new() };
     let kept_for = longest(&records, present)
-        .filter(|of| kept_millis(of) > asked && !planted(Canary::OtherScheduleIgnored));
+        .filter(|of| kept_millis(of) > asked && !planted(Mutant::OtherScheduleIgnored));
     let window =
         Window { cutoff: present.saturating_sub(kept_for.map_or(asked, kept_millis)), present, now: now.0 };
     let mut deleted = Vec::new();

@@ -9,8 +9,8 @@ use object_store::path::Path;
 use proto::backup::v1::{Manifest, Span};
 
 use super::{AT_ONCE, Flaw, Folder, KeyRing, MANIFEST, ROWS, SPAN, Storage, VERIFIED};
-use crate::canary::{Canary, planted};
 use crate::layer::files_of;
+use crate::mutant::{Mutant, planted};
 use crate::{Catalog, Error, Layer, Time};
 
 /// In milliseconds.
@@ -164,7 +164,7 @@ impl Storage {
     async fn layer(&self, folder: &Folder, listed: &Listed) -> Result<Option<Layer>, Error> {
         let known = self.known().layers.remove(folder);
         if let Some((_, layer)) =
-            known.filter(|(then, _)| then == listed || planted(Canary::ManifestRemembered))
+            known.filter(|(then, _)| then == listed || planted(Mutant::ManifestRemembered))
         {
             return Ok(Some(layer));
         }
@@ -181,7 +181,7 @@ impl Storage {
     /// Names a file that a layer has lost.
     async fn damage(&self, manifest: &Manifest, listed: &Listed) -> Result<Option<String>, Error> {
         let named = files_of(manifest).fold(0, |all, file| all ^ fingerprint(&file.name, file.stored_bytes));
-        if named == listed.files || planted(Canary::LostFilesUnnoticed) {
+        if named == listed.files || planted(Mutant::LostFilesUnnoticed) {
             return Ok(None);
         }
         // An interrupted run may have left further files, and a listing may miss those that were written during it.

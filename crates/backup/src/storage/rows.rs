@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::io;
 
 use bytes::Bytes;
-use founding::Keys;
 use object_store::path::Path;
 use proto::backup::v1::{File, Row, Rows};
+use recovery::Keys;
 
 use super::object::{FORMAT, Reader, Writer};
 use super::{Flaw, Folder, KeyRing, ROWS, Storage};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Error, Piece, random_id};
 
 /// A block ends once its rows take this much memory.
@@ -59,7 +59,7 @@ impl Storage {
         let (object, hash) = encoded.map_err(|cause| self.unencodable(&path, cause))?;
         let file = File { name, hash, stored_bytes: object.len() as u64, row_bytes, rows: count };
         match self.put(&path, object).await {
-            Err(_) if planted(Canary::FileNamedEarly) => Ok(file),
+            Err(_) if planted(Mutant::FileNamedEarly) => Ok(file),
             stored => stored.map(|()| file),
         }
     }
@@ -71,7 +71,7 @@ impl Storage {
     pub async fn read<'a>(&'a self, piece: &'a Piece<'a>) -> Result<Blocks<'a>, Error> {
         let path = Folder::of(piece.layer).object(&piece.file.name);
         let reader = self.get(&path).await?;
-        if reader.hash != piece.file.hash && !planted(Canary::HashUnchecked) {
+        if reader.hash != piece.file.hash && !planted(Mutant::HashUnchecked) {
             return Err(self.flawed(&path, Flaw::Misplaced));
         }
         let before = |key: &Bytes| reader.blocks.partition_point(|(block, _)| block.last_key < *key);
@@ -117,7 +117,7 @@ impl Blocks<'_> {
     pub fn without_leases(self) -> impl Iterator<Item = Result<Vec<Row>, Error>> {
         self.map(|block| {
             let mut rows = block?;
-            for row in rows.iter_mut().filter(|row| row.ttl_millis > 0 && !planted(Canary::LeaseRestored)) {
+            for row in rows.iter_mut().filter(|row| row.ttl_millis > 0 && !planted(Mutant::LeaseRestored)) {
                 (row.value, row.ttl_millis) = (None, 0);
             }
             Ok(rows)

@@ -1,8 +1,8 @@
 //! Decides whether a run may write to a place. All clusters in the place count, because a restore changes the id.
 
 use super::{About, Cluster, Worker};
-use crate::canary::{Canary, planted};
 use crate::lineage::Lineage;
+use crate::mutant::{Mutant, planted};
 use crate::storage::Flaw;
 use crate::{Catalog, Error, Unreadable};
 
@@ -43,7 +43,7 @@ impl<C: Cluster> Worker<'_, C> {
         if self.storage.has_keys() && !own.layers.is_empty() {
             return Ok(());
         }
-        let judged = planted(Canary::OnlyOwnLayersJudged).then_some(about.cluster_id.as_str());
+        let judged = planted(Mutant::OnlyOwnLayersJudged).then_some(about.cluster_id.as_str());
         let place = self.storage.catalog(judged).await?;
         let lineage = Lineage::of(&place);
         let mut family = lineage.ancestors_by(about.origin.as_ref());

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use founding::Keys;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
 use proto::backup::v1::{Manifest, Row, Span, SplitKey};
+use recovery::Keys;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::marks::Mark;
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::Error;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::{Folder, memory};
 
 /// How many spans are copied at once.
@@ -111,7 +111,7 @@ impl<C: Cluster> Worker<'_, C> {
         let mut writer =
             SpanWriter::new(self.storage, folder, self.options.file_bytes, keys.start.clone(), is_base);
         let timestamp =
-            if planted(Canary::TimestampPerSpan) { self.cluster.begin().await? } else { layer.timestamp };
+            if planted(Mutant::TimestampPerSpan) { self.cluster.begin().await? } else { layer.timestamp };
         let mut next = Some(keys.start);
         while let Some(start) = next {
             let rest = KeySpan { start, end: keys.end.clone() };
@@ -150,7 +150,7 @@ impl<C: Cluster> Worker<'_, C> {
         let (mut open, mut rest) = (vec![(keys, after)], None);
         while let Some((keys, after)) = open.pop() {
             let mut page = self.cluster.changes(&keys, after, until).await?;
-            page.rows.retain(|row| row.value.is_some() || !planted(Canary::DeletesOmitted));
+            page.rows.retain(|row| row.value.is_some() || !planted(Mutant::DeletesOmitted));
             take(page.rows).await?;
             let resume = page.resume.filter(|resume| *resume != keys.end);
             match (&rest, resume.clone()) {
@@ -159,7 +159,7 @@ impl<C: Cluster> Worker<'_, C> {
                     open.extend(resume.map(|start| (KeySpan { start, end: keys.end.clone() }, after)))
                 }
             }
-            if page.closed < until && !planted(Canary::EndsBeforeClosed) {
+            if page.closed < until && !planted(Mutant::EndsBeforeClosed) {
                 open.push((
                     KeySpan { start: keys.start, end: resume.unwrap_or(keys.end) },
                     page.closed.max(after),

@@ -11,8 +11,8 @@ use super::marks::Mark;
 use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::Error;
-use crate::canary::{Canary, planted};
 use crate::chain::Step;
+use crate::mutant::{Mutant, planted};
 use crate::storage::Folder;
 
 fn stamped(mut rows: Vec<Row>, timestamp: u64) -> Vec<Row> {
@@ -49,7 +49,7 @@ impl<C: Cluster> Worker<'_, C> {
     ) -> Result<Option<DescribeEtcdResponse>, Error> {
         let state = self.cluster.describe_etcd(timestamp).await?;
         let is_of_then = state.oldest <= reached.max(1) || state.revision > state.oldest + 1;
-        Ok((is_of_then || planted(Canary::CopiesLaterImport)).then_some(state))
+        Ok((is_of_then || planted(Mutant::CopiesLaterImport)).then_some(state))
     }
 
     /// Copies what the layer that `mark` announces needs of the keyspace, if that is in use. Storing the mark has waited

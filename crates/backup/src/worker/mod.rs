@@ -30,8 +30,8 @@ use proto::admin::v1::Layout;
 use proto::backup::v1::{Manifest, Part};
 use tokio::time::Instant;
 
-use crate::canary::{Canary, planted};
 use crate::etcd::has_lost_etcd;
+use crate::mutant::{Mutant, planted};
 use crate::storage::Storage;
 use crate::{Catalog, Error, Time, random_id};
 use marks::{Mark, end_of};
@@ -138,7 +138,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
         report.has_neighbours = slot.changes.id == 0 && slot.has_neighbours(&about, self.storage.name());
         let Slot { changes: mut mark, base } = slot;
         if let Some(newest) =
-            catalog.layers.last().filter(|_| planted(Canary::ParentFromPlace) && mark.id > 0)
+            catalog.layers.last().filter(|_| planted(Mutant::ParentFromPlace) && mark.id > 0)
         {
             mark = mark.after(&self.storage.manifest_of(newest).await?);
         }
@@ -182,7 +182,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
         // Not by a second reading, because the clock may have been corrected since.
         let latest = next.wall_millis + begun.elapsed().as_millis() as u64 + MAX_CLOCK_SKEW;
         let agrees = (next.wall_millis.saturating_sub(MAX_CLOCK_SKEW)..=latest).contains(&cluster.0);
-        if agrees || planted(Canary::ClockUnchecked) {
+        if agrees || planted(Mutant::ClockUnchecked) {
             return Ok(());
         }
         Err(Error::ClockSkew { own: Time(next.wall_millis), cluster })
@@ -225,13 +225,13 @@ impl<'a, C: Cluster> Worker<'a, C> {
                 Some(next) => next,
                 None => {
                     let next = self.next_layer().await?;
-                    let timestamp = if planted(Canary::StartNotHeld) { next.timestamp } else { after };
+                    let timestamp = if planted(Mutant::StartNotHeld) { next.timestamp } else { after };
                     mark = Mark { next: Some(next.clone()), timestamp, ..mark }.store(self.cluster).await?;
                     next
                 }
             };
             let layer = self.manifest(about, &mark.layer, Some(after), &next);
-            if planted(Canary::BookmarkMovesEarly) {
+            if planted(Mutant::BookmarkMovesEarly) {
                 mark = self.moved(mark, &layer).await?;
             }
             let layer = self.complete(layer, &mark).await?;

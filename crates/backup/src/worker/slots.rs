@@ -3,7 +3,7 @@
 
 use super::About;
 use super::marks::Mark;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::parts::Points;
 use crate::storage::Storage;
 use crate::{Catalog, Error};
@@ -33,7 +33,7 @@ impl Slot {
         let slots = Self::all(about, storage.name());
         let ends = slots.iter().map(|slot| slot.changes.timestamp).collect();
         catalog.load_parts_at(storage, &Points::from([(about.cluster_id.clone(), ends)])).await?;
-        let goes_on = |slot: &&Self| catalog.has(&slot.changes.layer) || planted(Canary::BookmarkShared);
+        let goes_on = |slot: &&Self| catalog.has(&slot.changes.layer) || planted(Mutant::BookmarkShared);
         let has_begun = |slot: &&Self| {
             slot.changes.id == 0 && slot.base.next.as_ref().is_some_and(|next| catalog.has(&next.layer))
         };

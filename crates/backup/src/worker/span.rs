@@ -1,8 +1,8 @@
 //! Gathers the rows of a span, and stores them in files.
 
 use bytes::Bytes;
-use founding::Digest;
 use proto::backup::v1::{File, Row, Span};
+use recovery::Digest;
 
 use crate::Error;
 use crate::storage::{Folder, Storage, memory};

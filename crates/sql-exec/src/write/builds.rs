@@ -5,8 +5,8 @@ use sql_txn::Mark;
 use sql_types::{Result, Value};
 
 use super::{maintain_view, project, rules_of, set_all};
-use crate::canary::{Canary, planted};
 use crate::context::Context;
+use crate::mutant::{Mutant, planted};
 
 /// Applies the change from one whole row to another, and tells the build if that violates its target.
 pub(super) async fn maintain(
@@ -22,7 +22,7 @@ pub(super) async fn maintain(
         Target::PrimaryKey(index) => Ok(!index.columns.iter().any(|part| has_null(part.column))),
         Target::NotNull(column) => Ok(!has_null(*column)),
         Target::Check(_) => match (new, rules.pending_checks.iter().find(|(id, _)| *id == build.id())) {
-            (Some(row), Some((_, check))) if !planted(Canary::WriterIgnoresPendingCheck) => {
+            (Some(row), Some((_, check))) if !planted(Mutant::WriterIgnoresPendingCheck) => {
                 set_all(&rules.row, row, cx);
                 cx.eval(check).await.map(|result| !matches!(result, Value::Bool(false)))
             }
@@ -53,7 +53,7 @@ async fn replace_entries(shadow: &Shadow, rows: [Option<&[Value]>; 2], cx: &mut 
         return Ok(true);
     }
     let mut is_own = true;
-    let removed = old.first().filter(|_| !planted(Canary::DeleteRemovesEntryOfOtherRow));
+    let removed = old.first().filter(|_| !planted(Mutant::DeleteRemovesEntryOfOtherRow));
     for (key, _) in removed.into_iter().chain(new.first()).filter(|(_, value)| !value.is_empty()) {
         let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
         is_own &= holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| *own == holder));

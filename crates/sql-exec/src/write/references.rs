@@ -12,7 +12,7 @@ use sql_types::{Context, Error, Oid, Reservation, Result, Scalar, Type, Value, k
 
 use super::changer::Row;
 use super::{project, size_of_row};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// The number of keys that one call asks for while it looks for children.
 const PAGE_KEYS: usize = 1000;
@@ -64,7 +64,7 @@ impl Reference {
             }));
         }
         all.sort_by_key(|reference| reference.key().id);
-        for (child, build) in catalog.builds().filter(|_| !planted(Canary::ParentIgnoresPendingKey)) {
+        for (child, build) in catalog.builds().filter(|_| !planted(Mutant::ParentIgnoresPendingKey)) {
             if matches!(&build.target, Target::ForeignKey(key, _) if key.parent == parent.id) {
                 all.extend(Self::find(child.id, build.id(), catalog));
             }

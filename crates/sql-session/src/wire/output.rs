@@ -9,7 +9,7 @@ use sql_types::{Budget, Reservation, Result, Value, bail};
 
 use super::response::set_length;
 use crate::Client;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// How many bytes are collected before they are sent unasked. A buffer of this size counts as part of its connection.
 const BUFFER_BYTES: usize = 32 << 10;
@@ -154,7 +154,7 @@ impl Output {
                 self.replay = if messages > 1 {
                     Replay::Behind(messages - 1)
                 } else if self.replay_hash.finalize() == self.sent_hash.finalize()
-                    || planted(Canary::ReplayIgnoresHash)
+                    || planted(Mutant::ReplayIgnoresHash)
                 {
                     Replay::Done
                 } else {

@@ -19,8 +19,8 @@ use sql_catalog::{Catalog, Lock, keys};
 use sql_types::Result;
 
 use super::{decode_number, encode_number};
-use crate::canary::{Canary, planted};
 use crate::large_commit::Change;
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Moment, Span, Store, lock};
 
 const VERSION: Bytes = Bytes::from_static(keys::VERSION);
@@ -85,7 +85,7 @@ impl Catalogs {
     pub async fn announce(&self, version: u64) -> Result<u64> {
         // After its data was replaced, the barrier of a cluster may be far ahead.
         let next = version.max(self.barrier()).saturating_add(1);
-        if !planted(Canary::BarrierIsRaisedLate) {
+        if !planted(Mutant::BarrierIsRaisedLate) {
             self.raise_barrier(next).await?;
         }
         Ok(next)
@@ -132,7 +132,7 @@ impl Catalogs {
     fn join_probe(&self) -> Shared<BoxFuture<'static, Result<Sighting>>> {
         let mut probe = lock(&self.probe);
         if let Some(Probe { answer, is_sent }) = &*probe
-            && (!is_sent.load(SeqCst) || planted(Canary::SharesEarlierProbe) && answer.peek().is_none())
+            && (!is_sent.load(SeqCst) || planted(Mutant::SharesEarlierProbe) && answer.peek().is_none())
         {
             return answer.clone();
         }
@@ -164,7 +164,7 @@ impl Catalogs {
             Box::pin(self.beside_probe(read, |result| moment(result).timestamp)).await?
         };
         let Moment { timestamp, barrier } = moment(&result);
-        if vouches(barrier, version) || planted(Canary::ReadIgnoresBarrier) {
+        if vouches(barrier, version) || planted(Mutant::ReadIgnoresBarrier) {
             self.saw(Sighting { version, timestamp });
         }
         Ok((result, sighting))

@@ -9,7 +9,7 @@ use sql_catalog::{FIRST_USER_OID, keys};
 use sql_types::{Error, Oid, Result, error};
 
 use super::{Database, Series, encode_number, number_in};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Outcome, Write, conflict};
 
 /// The number of ids in a gateway's first block. Each further one is twice as large, so a gateway that stops wastes
@@ -76,7 +76,7 @@ impl Database {
                 return Ok(None);
             };
             let is_same = Condition::Is(key.clone(), read.value);
-            let conditions = Vec::from_iter((!planted(Canary::BlockIsTakenBlindly)).then_some(is_same));
+            let conditions = Vec::from_iter((!planted(Mutant::BlockIsTakenBlindly)).then_some(is_same));
             let changes = vec![(key.clone(), Some(encode_number(run.last())))];
             // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
             let write = Write { conditions, changes, priority: None, frees_space: key == keys::IDS };

@@ -19,7 +19,7 @@ use sql_catalog::{Sequence, keys};
 use sql_types::{Oid, Result};
 
 use super::{Database, Run, Series, encode_number, number_in};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Outcome, Read, Span, Write, conflict, lock};
 
 /// The least and the most spare values that a gateway reserves. In between, it takes one for every four draws in a row.
@@ -94,7 +94,7 @@ impl State {
     fn position(&mut self, read: &Read) -> Result<Option<i64>> {
         self.block.take_if(|block| {
             Some(block.written) != read.written
-                && !(block.spares > 0 && planted(Canary::OvertakenSparesAreUsed))
+                && !(block.spares > 0 && planted(Mutant::OvertakenSparesAreUsed))
         });
         self.block.map_or_else(|| number_in(read), |block| Ok(Some(block.last)))
     }
@@ -166,7 +166,7 @@ impl Database {
 
             // The read says nothing about the time at which later requests came.
             let runs =
-                counter.runs(if planted(Canary::LatecomerGetsSpare) { with_latecomers } else { count }, last);
+                counter.runs(if planted(Mutant::LatecomerGetsSpare) { with_latecomers } else { count }, last);
             let needed = runs.iter().flatten().fold(0_i64, |sum, run| sum.saturating_add(run.count));
             if let Some(last) = end_of(&runs) {
                 let has_them = |block: &&mut Block| block.series == series && block.spares >= needed;
@@ -240,7 +240,7 @@ impl Database {
         let Some(mut state) = counter.state.try_lock() else { return };
         let is_latest = |block: &&mut Block| {
             block.series == source.series
-                && (block.last == unused.last() || planted(Canary::OvertakenRunIsTakenBack))
+                && (block.last == unused.last() || planted(Mutant::OvertakenRunIsTakenBack))
         };
         if let Some(block) = state.block.as_mut().filter(is_latest) {
             (block.last, block.spares) = (unused.previous(), block.spares + unused.count);
@@ -255,7 +255,7 @@ impl Database {
         let Some(block) = state.block.take_if(|block| block.spares > 0) else { return };
         let key = keys::sequence(storage);
         let is_unchanged = Condition::Unchanged(Span::key(key.clone()), block.written);
-        let conditions = Vec::from_iter((!planted(Canary::SparesAreReturnedBlindly)).then_some(is_unchanged));
+        let conditions = Vec::from_iter((!planted(Mutant::SparesAreReturnedBlindly)).then_some(is_unchanged));
         let changes = vec![(key, Some(encode_number(block.last)))];
         if let Ok(Outcome::Applied(written)) =
             self.store().write(Write { conditions, changes, ..Write::default() }).await
@@ -298,7 +298,7 @@ impl Database {
         state.block = None;
         let key = keys::sequence(source.storage);
         let mut conditions = vec![self.catalogs().still(version)];
-        if !planted(Canary::SequenceIsWrittenBlindly) {
+        if !planted(Mutant::SequenceIsWrittenBlindly) {
             conditions.push(Condition::Unchanged(Span::key(key.clone()), read.moment.timestamp));
         }
         let changes = vec![(key, Some(encode_number(value)))];

@@ -7,8 +7,8 @@ use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
 use super::{Mark, Transaction, Try};
-use crate::canary::{Canary, planted};
 use crate::database::{Sighting, version_changes, version_is};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Priority, Span, Write, conflict, too_large};
 
 /// How often a commit takes other slots before the transaction starts over.
@@ -57,7 +57,7 @@ impl Transaction {
         let timestamp = self.send(guard, next).await?;
         match self.this.catalogs.pop().zip(next) {
             Some(((_, mut catalog), next)) => {
-                if planted(Canary::BarrierIsRaisedLate) {
+                if planted(Mutant::BarrierIsRaisedLate) {
                     let _ = database.catalogs().raise_barrier(next).await;
                 }
                 catalog.set_version(next);
@@ -79,8 +79,8 @@ impl Transaction {
     /// Sends the write, with a `guard` against other schemas, and the `next` version if it changes the schema.
     async fn send(&mut self, guard: Condition, next: Option<u64>) -> Result<u64> {
         let is_ignored = match guard {
-            Condition::BarrierAtMost(_) => planted(Canary::CommitIgnoresBarrier),
-            _ => planted(Canary::CommitIgnoresVersion),
+            Condition::BarrierAtMost(_) => planted(Mutant::CommitIgnoresBarrier),
+            _ => planted(Mutant::CommitIgnoresVersion),
         };
         let mut tries = 0;
         loop {
@@ -113,8 +113,8 @@ impl Transaction {
         let limits = self.database.limits();
         let Try { snapshot, reads, writes, expected, differences, .. } = &mut self.this;
         conditions.extend(expected.iter().filter_map(|(key, exists)| match exists {
-            true => (!planted(Canary::ParentIsNotTested)).then(|| Condition::Exists(key.clone())),
-            false => (!planted(Canary::AssumptionIsNotTested)).then(|| Condition::Is(key.clone(), None)),
+            true => (!planted(Mutant::ParentIsNotTested)).then(|| Condition::Exists(key.clone())),
+            false => (!planted(Mutant::AssumptionIsNotTested)).then(|| Condition::Is(key.clone(), None)),
         }));
         if !differences.is_empty() && conditions.len() >= limits.operations {
             return Err(too_large("It changes too many groups of materialized views.".to_owned()));
@@ -165,7 +165,7 @@ impl Transaction {
                 (sighting.timestamp, catalogs.load(sighting).await?)
             }
         };
-        if planted(Canary::OldSnapshotUsesNewestCatalog) {
+        if planted(Mutant::OldSnapshotUsesNewestCatalog) {
             base = catalogs.present().await?;
         }
         self.has_met_schema_change |= base.version() != version;

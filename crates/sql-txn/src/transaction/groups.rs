@@ -11,9 +11,9 @@ use sql_types::Result;
 use super::reading::AT_ONCE;
 use super::{Mark, Transaction};
 use crate::Condition;
-use crate::canary::{Canary, planted};
 use crate::database::Slot;
 use crate::large_commit::Change;
+use crate::mutant::{Mutant, planted};
 
 /// A difference that is added to a stored slot.
 pub(super) struct Addition {
@@ -24,7 +24,7 @@ pub(super) struct Addition {
 
 impl Addition {
     pub fn condition(&self) -> Option<Condition> {
-        (!planted(Canary::SlotIsWrittenBlindly))
+        (!planted(Mutant::SlotIsWrittenBlindly))
             .then(|| Condition::Is(self.change.0.clone(), self.old.clone()))
     }
 }

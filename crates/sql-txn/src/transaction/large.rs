@@ -9,9 +9,9 @@ use sql_catalog::{Lock, Object, keys};
 use sql_types::{Error, Oid, Result, SqlState};
 
 use super::{Mark, Transaction, Try};
-use crate::canary::{Canary, planted};
 use crate::database::Owner;
 use crate::large_commit::{Chunks, LargeCommit};
+use crate::mutant::{Mutant, planted};
 use crate::{Span, Store, conflict, unknown};
 
 /// How many spans or keys are validated at once.
@@ -51,7 +51,7 @@ impl Transaction {
         let Some(lock) = base.lock().filter(|_| !self.has_lock()) else { return false };
         let mut keys = writes.latest().map(|(key, _)| key).chain(expected.keys());
         self.changes_schema()
-            || (*needs_unlock || keys.any(|key| lock.covers(key))) && !planted(Canary::WriterIgnoresLock)
+            || (*needs_unlock || keys.any(|key| lock.covers(key))) && !planted(Mutant::WriterIgnoresLock)
     }
 
     /// Returns the timestamp at which to read a key, unless the read is to choose the snapshot.
@@ -65,7 +65,7 @@ impl Transaction {
         };
         self.this.needs_unlock = true;
         // The rows of its own load may be newer than the lock, and the large commit knows nothing of them.
-        if self.this.loads.iter().any(|load| load.covers(key)) || planted(Canary::LockedTableIsReadInPresent)
+        if self.this.loads.iter().any(|load| load.covers(key)) || planted(Mutant::LockedTableIsReadInPresent)
         {
             return self.this.snapshot;
         }
@@ -118,7 +118,7 @@ impl Transaction {
         let Try { base, reads, writes, expected, .. } = &self.this;
         let is_used = |table: &Oid| {
             let span = Span::prefix(keys::table_prefix(*table));
-            reads.overlap(&span) && !planted(Canary::ReadTableIsNotLocked)
+            reads.overlap(&span) && !planted(Mutant::ReadTableIsNotLocked)
                 || writes.within(&span, Mark::LATEST).next().is_some()
                 || expected.range(span.start..span.end).next().is_some()
         };
@@ -131,7 +131,7 @@ impl Transaction {
 
     /// Fails with a conflict unless all that it has read or assumed is the same at the timestamp of its lock.
     async fn validate(&self, locked_at: u64) -> Result<()> {
-        if planted(Canary::ReadsAreNotValidated) {
+        if planted(Mutant::ReadsAreNotValidated) {
             return Ok(());
         }
         let (store, Try { snapshot, reads, expected, .. }) = (self.database.store(), &self.this);

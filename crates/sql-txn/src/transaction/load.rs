@@ -12,9 +12,9 @@ use sql_catalog::{Object, Table, keys};
 use sql_types::{Error, Result, SqlState};
 
 use super::{Mark, NewSequences, Transaction};
-use crate::canary::{Canary, planted};
 use crate::database::LoadRecord;
 use crate::large_commit::{Change, Chunks};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Span, Store, Write, conflict};
 
 /// How often a write of unknown outcome is sent.
@@ -108,7 +108,7 @@ impl Transaction {
         let Ok(table) = self.catalog().table(load.table.id).cloned() else { return Ok(false) };
         let fits = loaded(&table, load.table.primary.storage) == *load.table
             && self.this.new_sequences == *before
-            && (planted(Canary::LoadReplacesRows) || self.can_load(&table).await?)
+            && (planted(Mutant::LoadReplacesRows) || self.can_load(&table).await?)
             && self.expect_present(vec![record.clone()]).await? == [true];
         if fits {
             self.delete(record.clone())?;

@@ -21,8 +21,8 @@ use bytes::Bytes;
 use sql_catalog::Catalog;
 use sql_types::{Budget, Oid, Reservation, Result};
 
-use crate::canary::{Canary, planted};
 use crate::database::Owner;
+use crate::mutant::{Mutant, planted};
 use crate::{Database, Priority};
 use claims::Claims;
 use deferred::Deferrals;
@@ -152,7 +152,7 @@ impl Transaction {
         self.this.deferrals.roll_back_to(mark);
         self.this.differences.retain(|key| self.this.writes.changed_at(key).is_some());
         self.this.loading = None;
-        if planted(Canary::RollbackForgetsReads) {
+        if planted(Mutant::RollbackForgetsReads) {
             self.this.reads.clear();
         }
     }

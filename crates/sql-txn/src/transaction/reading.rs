@@ -8,7 +8,7 @@ use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use sql_types::Result;
 
 use super::{Mark, Transaction};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::span::after;
 use crate::{Hold, Page, Span, conflict};
 
@@ -155,7 +155,7 @@ impl Transaction {
                 false => Span { start: after(last), end: span.end.clone() },
             });
         }
-        if planted(Canary::ScanIgnoresGaps) {
+        if planted(Mutant::ScanIgnoresGaps) {
             rows.iter().for_each(|(key, _)| self.this.reads.add(Span::key(key.clone())));
         } else {
             self.this.reads.add(span.before(rest.as_ref(), reverse));
@@ -201,7 +201,7 @@ impl Transaction {
 
     /// Makes a fresh timestamp the snapshot, or fails with a conflict if that has another catalog.
     async fn adopt(&mut self, snapshot: u64) -> Result<()> {
-        if !planted(Canary::ReadIgnoresVersion)
+        if !planted(Mutant::ReadIgnoresVersion)
             && self.database.catalogs().at(snapshot, &self.this.base).await?.version()
                 != self.this.base.version()
         {
@@ -237,7 +237,7 @@ impl Transaction {
             self.database.catalogs().first_read(self.this.base.version(), read, |read| read.moment).await?;
         // The probe may have overtaken the read. Its timestamp is as fresh, and will do if the value was there by then.
         let was_there = |timestamp: &u64| {
-            read.written.is_some_and(|written| written <= *timestamp) || planted(Canary::SnapshotPrecedesRead)
+            read.written.is_some_and(|written| written <= *timestamp) || planted(Mutant::SnapshotPrecedesRead)
         };
         let earlier = sighting.map(|sighting| sighting.timestamp).filter(was_there);
         self.adopt(earlier.into_iter().fold(read.moment.timestamp, u64::min)).await?;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sql_types::Reservation;
 
 use crate::Span;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// The memory that a span takes beyond its bounds, in bytes.
 const OVERHEAD: usize = 128;
@@ -83,7 +83,7 @@ impl Reads {
         gaps.iter().take(excess).for_each(|&(_, position)| joins_previous[position] = true);
         for ((start, end), joins) in take(&mut self.spans).into_iter().zip(joins_previous) {
             match self.spans.last_entry().filter(|_| joins) {
-                Some(_) if planted(Canary::CoarseningLosesReads) => {}
+                Some(_) if planted(Mutant::CoarseningLosesReads) => {}
                 Some(mut previous) => *previous.get_mut() = end,
                 None => drop(self.spans.insert(start, end)),
             }

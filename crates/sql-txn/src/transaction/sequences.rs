@@ -12,9 +12,9 @@ use sql_catalog::{Catalog, Object, Sequence, keys};
 use sql_types::{Error, Oid, Reservation, Result, bail, error};
 
 use super::Transaction;
-use crate::canary::{Canary, planted};
 use crate::database::{Run, Series, Source, encode_number};
 use crate::lock;
+use crate::mutant::{Mutant, planted};
 
 /// The memory that remembering a value takes, in bytes. Vectors grow by doubling.
 const VALUE_BYTES: usize = 16;
@@ -199,7 +199,7 @@ impl Transaction {
     #[must_use]
     pub fn end_statement(&mut self) -> Option<BoxFuture<'static, ()>> {
         self.drawn.expected_rows = 0;
-        if planted(Canary::StatementUsesOldValues) {
+        if planted(Mutant::StatementUsesOldValues) {
             return None;
         }
         let mut stocks = take(&mut self.drawn.stocks);

@@ -5,10 +5,10 @@ use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
 use thiserror::Error;
 
 use super::state::{Hold, Lease, Policy, RangeState, Recorded, Session, codec};
-use crate::canary::{Canary, planted};
 use crate::command::directory::Description;
 use crate::command::effects::{Body, Change, DecodeError, Effects, Record, SessionUse, decode};
 use crate::command::request::WriteOutcome;
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::Batch;
 use crate::storage::key::{Local, encode_leased, encode_value, local, version};
 use crate::types::{ClusterVersion, LeaseName, Owner, Timestamp};
@@ -186,7 +186,7 @@ impl RangeState {
         if effects.epoch != self.descriptor.epoch {
             return Err(ApplyFault::WrongEpoch { found: effects.epoch, epoch: self.descriptor.epoch });
         }
-        if timestamp <= self.applied.timestamp && !planted(Canary::TimestampsGoBack) {
+        if timestamp <= self.applied.timestamp && !planted(Mutant::TimestampsGoBack) {
             let applied = self.applied.timestamp;
             return Err(ApplyFault::TimestampBack { found: timestamp, applied });
         }
@@ -321,7 +321,7 @@ impl RangeState {
     ) -> Result<(), ApplyFault> {
         let Record { session: id, number, acknowledged_below, .. } = *record;
         // A user range learns of a session with its first write. The leader has checked it against the system range.
-        if (!self.kind().holds_cluster_state() || planted(Canary::ExpiredSessionExecutes))
+        if (!self.kind().holds_cluster_state() || planted(Mutant::ExpiredSessionExecutes))
             && !self.sessions.contains_key(&id)
         {
             self.open_session(id, None, batch);

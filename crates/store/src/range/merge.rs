@@ -4,8 +4,8 @@ use raft::{LogIndex, RangeId};
 
 use super::state::codec;
 use super::{Merging, RangeState, Session, StateError};
-use crate::canary::{Canary, planted};
 use crate::command::effects::MergeStep;
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{Batch, View};
 use crate::storage::key::{Local, local};
 
@@ -47,12 +47,12 @@ impl RangeState {
         }
         self.descriptor.epoch = self.descriptor.epoch.max(right.descriptor.epoch) + 1;
         self.descriptor.end = right.descriptor.end.clone();
-        if !planted(Canary::MergeForgetsThreshold) {
+        if !planted(Mutant::MergeForgetsThreshold) {
             self.gc_threshold = self.gc_threshold.max(right.gc_threshold);
         }
         self.cluster_version = self.cluster_version.max(right.cluster_version);
         self.applied.last_write = self.applied.last_write.max(right.applied.last_write);
-        if !planted(Canary::MergeForgetsOutcomes) {
+        if !planted(Mutant::MergeForgetsOutcomes) {
             self.absorb_sessions(&right, view, batch)?;
         }
         right.leases.into_iter().for_each(|(key, lease)| self.insert_lease(key, lease, batch));

@@ -10,11 +10,11 @@ use raft::{LogIndex, LogPosition, Term};
 
 use super::etcd;
 use super::state::{Hold, Lease, RangeState, Recorded, Session};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Ceiling, Change, Effects};
 use crate::command::layout::Layout;
 use crate::command::request::Query;
 use crate::command::transaction::{Lock, Locks};
+use crate::mutant::{Mutant, planted};
 use crate::types::{Bounds, Owner, Timestamp, Ttl};
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
@@ -72,10 +72,10 @@ impl Overlay {
     #[must_use]
     pub fn begin(term: Term, state: &RangeState) -> Option<Self> {
         let applied = state.applied();
-        (applied.position.term == term || planted(Canary::EvaluatesBeforeNoop)).then(|| Self {
+        (applied.position.term == term || planted(Mutant::EvaluatesBeforeNoop)).then(|| Self {
             term,
             last: applied.position.index,
-            timestamp: if planted(Canary::TimestampsGoBack) { Timestamp::ZERO } else { applied.timestamp },
+            timestamp: if planted(Mutant::TimestampsGoBack) { Timestamp::ZERO } else { applied.timestamp },
             in_flight: VecDeque::new(),
             keys: BTreeMap::new(),
             new_leases: 0,
@@ -113,7 +113,7 @@ impl Overlay {
             Body::Lock(lock) => self.locks.insert(Arc::clone(lock)),
             Body::Resolve { transaction, committed } => {
                 if let Some((lock, committed)) = self.locks.remove(*transaction).zip(*committed)
-                    && !planted(Canary::ResolveMissedInFlight)
+                    && !planted(Mutant::ResolveMissedInFlight)
                 {
                     self.change(&lock.changes, index, committed);
                     self.resolved.insert(index, lock);
@@ -130,7 +130,7 @@ impl Overlay {
                 let last_active = state.sessions().get(id).map_or(*id, |session| session.last_active);
                 let session =
                     self.sessions.entry(*id).or_insert_with(|| PendingSession::new(index, last_active));
-                (session.touched, session.expired) = (index, !planted(Canary::CloseMissedInFlight));
+                (session.touched, session.expired) = (index, !planted(Mutant::CloseMissedInFlight));
             }
             Body::ExpireSessions { floor } => self.expire_sessions(state, index, *floor),
             Body::SessionsUsed(uses) => {
@@ -223,7 +223,7 @@ impl Overlay {
     /// Returns whether a split or a step of a merge is in flight.
     pub(crate) fn is_reshaping(&self) -> bool {
         self.in_flight.back().is_some_and(|(_, effects)| effects.body.is_reshaping())
-            && !planted(Canary::ProposesAfterSplit)
+            && !planted(Mutant::ProposesAfterSplit)
     }
 
     /// Returns whether a change of the directory is in flight.
@@ -287,7 +287,7 @@ impl Overlay {
 
     /// Returns the timestamp of a commit that is applied or in flight.
     pub(crate) fn committed(&self, state: &RangeState, transaction: Timestamp) -> Option<Timestamp> {
-        let in_flight = self.commits.get(&transaction).filter(|_| !planted(Canary::CommitMissedInFlight));
+        let in_flight = self.commits.get(&transaction).filter(|_| !planted(Mutant::CommitMissedInFlight));
         state.commits().get(&transaction).map(|commit| commit.timestamp).or(in_flight.copied())
     }
 

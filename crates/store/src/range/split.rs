@@ -4,8 +4,8 @@ use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
 
 use super::state::codec;
 use super::{Applied, Descriptor, RangeKind, RangeState, SplitOrigin, StateError};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Split, stands_alone};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{Batch, View};
 use crate::storage::key::{Local, lease, local};
 use crate::types::{Place, Timestamp};
@@ -44,10 +44,10 @@ impl RangeState {
             terms: [(at.index, at.term)].into(),
             ..Self::empty(split.child, self.supported)
         };
-        if planted(Canary::ChildForgetsOutcomes) {
+        if planted(Mutant::ChildForgetsOutcomes) {
             child.sessions.clear();
         }
-        if planted(Canary::ChildForgetsThreshold) {
+        if planted(Mutant::ChildForgetsThreshold) {
             child.gc_threshold = Timestamp::ZERO;
         }
         self.descriptor.end = key;
@@ -72,13 +72,13 @@ impl RangeState {
                 None => batch.delete(key),
             }
         }
-        if !planted(Canary::ChildForgetsLocks) {
+        if !planted(Mutant::ChildForgetsLocks) {
             child.locks = self.locks.within(&upper);
         }
         self.locks = kept;
         child.commits = self.commits.extract_if(.., |_, commit| upper.contains(&commit.anchor)).collect();
         child.commits.keys().for_each(|id| batch.delete(local(self.range, Local::Commit(*id))));
-        if planted(Canary::ChildForgetsCommits) {
+        if planted(Mutant::ChildForgetsCommits) {
             child.commits.clear();
         }
     }

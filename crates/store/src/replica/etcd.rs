@@ -7,9 +7,9 @@ use super::error::StoreFault;
 use super::requests::{Awaits, HeldReply, Refused, Waiting};
 use super::settings::Settings;
 use super::{Replica, SHORT_MILLIS};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{Answer, Command, Revision, Revisions, Update};
 use crate::command::request::{Reply, RequestError, Requester, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::GapView;
 use crate::range::etcd::{Reader, sweep};
 use crate::range::gc::Ages;
@@ -76,7 +76,7 @@ impl Replica {
                 }
                 return self.propose(context, proposal, Some(Awaits::Reply(token, Box::new(reply))));
             }
-            if planted(Canary::HeaderUncommitted) {
+            if planted(Mutant::HeaderUncommitted) {
                 out.reply(token, reply);
                 return Ok(());
             }
@@ -159,7 +159,7 @@ impl Replica {
         &self,
         engine: &E,
     ) -> Result<Reader<GapView<E::View>>, RequestError> {
-        self.check_readable(planted(Canary::ViewDuringInstall))?;
+        self.check_readable(planted(Mutant::ViewDuringInstall))?;
         Ok(Reader::new(self.gaps.lend(engine.view()), self.state.etcd().revisions()))
     }
 }

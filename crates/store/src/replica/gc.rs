@@ -11,7 +11,7 @@ use super::error::StoreFault;
 use super::reshape::Size;
 use super::settings::Settings;
 use super::sweeping::{Changes, SweepPriority, SweepProgress, Sweeping};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::gc::{
     Ages, LEAST_RETENTION, compaction_threshold, flushed_threshold, gc_batch, wanted_threshold,
 };
@@ -167,7 +167,7 @@ impl Gc {
     /// Returns the holds whose duration is over in elapsed time. Timestamps are not used, because they follow clocks
     /// that may jump.
     pub(super) fn expired_holds(&self, now: Time, holds: &BTreeMap<u64, Hold>) -> Vec<u64> {
-        let part = if planted(Canary::HoldEndsEarly) { 100 } else { 1 };
+        let part = if planted(Mutant::HoldEndsEarly) { 100 } else { 1 };
         let is_over = |(id, since): &(&u64, &Time)| {
             holds.get(id).is_some_and(|hold| now.since(**since) >= hold.duration(**id) / part)
         };

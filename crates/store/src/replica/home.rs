@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use raft::{FollowerStatus, Time};
 
 use super::{Context, Now, Replica, Settings};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// For how many election timeouts a node has to be fit before a rule gives it a leadership. Otherwise a region that comes
 /// and goes would keep stopping the ranges.
@@ -14,7 +14,7 @@ const PROBATION: u32 = 10;
 
 /// Returns whether a node that has been fit `since` some time may get leaderships by a rule.
 pub(crate) fn has_proved_fit(since: Time, now: Now, settings: &Settings) -> bool {
-    now.time.since(since) >= PROBATION * settings.raft.election_timeout || planted(Canary::ReturnsAtOnce)
+    now.time.since(since) >= PROBATION * settings.raft.election_timeout || planted(Mutant::ReturnsAtOnce)
 }
 
 impl Replica {

@@ -7,7 +7,7 @@ use std::ops::Bound::{Included, Unbounded};
 use bytes::Bytes;
 use raft::{RangeId, ReplicaId};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::types::{Bounds, LOWEST_KEY, Place};
 
@@ -63,7 +63,7 @@ impl KeyOwners {
 
     /// Returns whether a replica may exist here. One that was removed has forgotten its votes and its log.
     pub(crate) fn admits(&self, range: RangeId, replica: ReplicaId) -> bool {
-        replica >= self.lowest(range) || planted(Canary::RemovedReplicaReturns)
+        replica >= self.lowest(range) || planted(Mutant::RemovedReplicaReturns)
     }
 
     fn entry(&self, place: Place<'_>) -> Option<&(Bounds, RangeId)> {

@@ -14,8 +14,8 @@ use super::requests::Polls;
 use super::reshape::{Describing, LoadSplitter, MergeAttempt};
 use super::settings::Settings;
 use super::txn::Transactions;
-use crate::canary::{Canary, planted};
 use crate::command::request::RequestError;
+use crate::mutant::{Mutant, planted};
 use crate::range::Overlay;
 use crate::types::Earliest;
 
@@ -69,14 +69,14 @@ impl Replica {
         if self.leadership.as_ref().map(|leadership| leadership.term) == leads {
             return;
         }
-        if leads.is_none() && planted(Canary::OverlaySurvives) {
+        if leads.is_none() && planted(Mutant::OverlaySurvives) {
             return;
         }
         let mut ended = self.leadership.take();
         self.leadership = leads.map(|term| Leadership {
             term,
             overlay: match ended.as_mut().and_then(|ended| ended.overlay.take()) {
-                Some(overlay) if planted(Canary::OverlaySurvives) => Some(overlay.survive(term)),
+                Some(overlay) if planted(Mutant::OverlaySurvives) => Some(overlay.survive(term)),
                 _ => Overlay::begin(term, &self.state),
             },
             is_beginning: self.is_new(context),
@@ -93,7 +93,7 @@ impl Replica {
             describing: Describing::default(),
             merge: None,
         });
-        if leads.is_some() && planted(Canary::ElectionRenews) {
+        if leads.is_some() && planted(Mutant::ElectionRenews) {
             self.timers = Timers::start(&self.state, context.now.time);
         }
         if let Some(ended) = ended {

@@ -82,8 +82,8 @@ use self::leases::{Inquiry, Timers};
 use self::requests::Pending;
 use self::reshape::Size;
 use self::snapshots::Snapshots;
-use crate::canary;
 use crate::command::request::Token;
+use crate::mutant;
 use crate::range::{self, AppliedEntries, Gaps, RangeState, RecentChanges};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogItem, LogReader};
@@ -420,7 +420,7 @@ impl Replica {
         self.size.applied(&applied.changes);
         self.note_changes(context, &applied, was_reshaped, out);
         self.gaps.applied(&applied.batch);
-        let (torn, batch) = canary::tear(applied.batch);
+        let (torn, batch) = mutant::tear(applied.batch);
         torn.map(|torn| context.engine.write(torn)).transpose()?;
         context.engine.write(batch)?;
         for entry in entries {

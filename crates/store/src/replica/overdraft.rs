@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use raft::Time;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::gc::LEAST_RETENTION;
 
 /// The overdraft is this fraction (1/8) of the reserve.
@@ -48,7 +48,7 @@ impl Overdraft {
     pub(crate) fn take(&self, bytes: usize, leaders: usize) -> bool {
         let bytes = (bytes as u64).saturating_mul(leaders.div_ceil(WHOLE_OVERDRAFTS) as u64);
         let add = |used: u64| (bytes <= (self.limit_bytes - used) / WRITE_PART).then(|| used + bytes);
-        self.used_bytes.try_update(Relaxed, Relaxed, add).is_ok() || planted(Canary::OverdraftUnlimited)
+        self.used_bytes.try_update(Relaxed, Relaxed, add).is_ok() || planted(Mutant::OverdraftUnlimited)
     }
 
     /// Forgives what the disk has not lost, at intervals that let writes reach the disk. Once no node `is_short` of space,
@@ -61,7 +61,7 @@ impl Overdraft {
         } else if now >= self.review_due {
             self.most_free_bytes = self.most_free_bytes.max(free_bytes);
             let lost_bytes = self.most_free_bytes - free_bytes;
-            *used_bytes = if planted(Canary::OverdraftIgnoresLoss) { 0 } else { lost_bytes.min(*used_bytes) };
+            *used_bytes = if planted(Mutant::OverdraftIgnoresLoss) { 0 } else { lost_bytes.min(*used_bytes) };
         } else {
             return;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 
 /// The pause after a piece of background work.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +17,6 @@ impl Pause {
     /// Returns its length after work that `took` this long.
     pub fn after(self, took: Duration) -> Duration {
         let pause = took.saturating_mul(self.multiple);
-        if planted(Canary::PauseUnbounded) { pause } else { pause.min(self.longest) }
+        if planted(Mutant::PauseUnbounded) { pause } else { pause.min(self.longest) }
     }
 }

@@ -7,7 +7,7 @@ use raft::{Configuration, DiskId, NodeId, Target, Time};
 
 use super::liveness::Liveness;
 use super::overdraft::Overdraft;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::types::ClusterVersion;
 
 /// The time of an input. The store never reads a clock itself.
@@ -180,7 +180,7 @@ impl Peers {
         }
         let is_short = |node: &NodeId| {
             let spare = self.spare_bytes_of(now, configuration, window, *node);
-            spare.map_or(planted(Canary::SilenceIsFull), |spare| spare == 0)
+            spare.map_or(planted(Mutant::SilenceIsFull), |spare| spare == 0)
         };
         let short: Vec<_> = configuration.voters().filter(is_short).collect();
         (!short.is_empty()).then_some(short)

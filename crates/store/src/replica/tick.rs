@@ -8,8 +8,8 @@ use super::context::{Context, Outbox, SnapshotEvent};
 use super::error::StoreFault;
 use super::oracle::Job;
 use super::sweeping::{SweepPriority, SweepProgress};
-use crate::canary::{Canary, planted};
 use crate::command::effects::SessionUse;
+use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
 use crate::storage::engine::Engine;
 use crate::types::Earliest;
@@ -160,7 +160,7 @@ impl Replica {
         let window = context.settings.raft.election_timeout;
         let is_short = context.peers.spare_bytes() == 0
             || !context.peers.without_space(context.now, self.group.configuration(), window).is_empty();
-        let ends = is_short && !planted(Canary::BookmarksFillDisks);
+        let ends = is_short && !planted(Mutant::BookmarksFillDisks);
         self.state.bookmarks().keys().copied().filter(|_| ends).collect()
     }
 
@@ -255,7 +255,7 @@ impl Replica {
         let pinned = self.snapshots.pinned(&self.log_size, context.settings.raft.transfer_log_bytes);
         let mut failed = None;
         let cut = self.log_size.cut(|| {
-            if planted(Canary::LogCutBeyondFlushed) {
+            if planted(Mutant::LogCutBeyondFlushed) {
                 return self.state.applied().position.index;
             }
             flushed_applied(context.engine, self.state.range()).map_or_else(

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::listing::Listed;
 use super::message::Piece;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::Span;
 use crate::storage::table::{Content, PartHash, part_hash};
 
@@ -171,7 +171,7 @@ impl Fetching {
             _ => Content::received(pieces.collect::<Vec<_>>().concat().into()),
         };
         if is_same(&content) && content.is_valid(&self.span, &self.of.last)
-            || planted(Canary::OwnDataBelieved)
+            || planted(Mutant::OwnDataBelieved)
         {
             return Assembled::Whole(content);
         }

@@ -14,7 +14,7 @@ use thiserror::Error;
 
 use super::head::Head;
 use super::manifest::ManifestError;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, StateError};
 use crate::storage::engine::{Engine, EngineError};
 use crate::types::ClusterVersion;
@@ -108,7 +108,7 @@ impl Install {
     ) -> Result<Option<RangeState>, InstallError> {
         match self.stage {
             Stage::Remove => {
-                if !planted(Canary::RemovalSkipped) {
+                if !planted(Mutant::RemovalSkipped) {
                     engine.remove(&self.head.spans())?;
                 }
                 self.stage = Stage::Adopt;
@@ -117,7 +117,7 @@ impl Install {
             Stage::Adopt => {
                 engine.adopt(&self.head.spans(), &engine.staging(&self.head.staging())?)?;
                 let state = self.check(engine, supported)?;
-                if planted(Canary::StagingDiscardedEarly) {
+                if planted(Mutant::StagingDiscardedEarly) {
                     engine.discard_staging(&self.head.staging())?;
                 }
                 self.stage = Stage::ResetLog;

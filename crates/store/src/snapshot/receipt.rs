@@ -14,7 +14,7 @@ use super::listing::{Listed, Listing};
 use super::manifest::ManifestError;
 use super::message::{ChunkContent, ChunkReply, ChunkRequest, Piece};
 use super::staging::{Staged, Staging};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{Engine, EngineError};
 use crate::storage::table::{Content, Hashing};
 
@@ -360,7 +360,7 @@ impl<E: Engine> Begun<E> {
         let has_parts = hashing == Hashing::Blake3 && of.bytes <= MAX_BYTES_IN_PARTS;
         let mut own = self.staging.own(engine, &span, of.bytes)?;
         let read = own.iter().map(Content::size).sum::<u64>().max(1);
-        let same = own.iter().position(|own| is_same(own) || planted(Canary::OwnDataBelieved));
+        let same = own.iter().position(|own| is_same(own) || planted(Mutant::OwnDataBelieved));
         self.tables.push_back(match same {
             Some(same) => Fetching::found(index, of, span, own.swap_remove(same)),
             // Version 0.1.0 only sends whole tables.

@@ -10,7 +10,7 @@ use super::head::Head;
 use super::listing::{self, Listed};
 use super::manifest::{SnapshotTable, Table, snapshot_id};
 use super::message::{ChunkContent, Piece};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{EngineError, Span, View};
 use crate::storage::table::{self, Content, Cut, Hashing, behind, part_hash};
 use crate::types::{ClusterVersion, Timestamp};
@@ -80,7 +80,7 @@ impl<V: View> Source<V> {
         Self {
             format,
             view,
-            threshold: if planted(Canary::SnapshotSkipsRetained) { Timestamp::MAX } else { threshold },
+            threshold: if planted(Mutant::SnapshotSkipsRetained) { Timestamp::MAX } else { threshold },
             rest: head.spans().to_vec(),
             head,
             tables: Vec::new(),

@@ -6,7 +6,7 @@ use raft::RangeId;
 
 use super::Settings;
 use super::head::{Head, staging_prefix};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::gc::threshold_in;
 use crate::storage::engine::{Engine, EngineError, Span, View};
 use crate::storage::table::{self, Content};
@@ -47,7 +47,7 @@ impl<E: Engine> Staging<E> {
     pub(super) fn open(engine: &E, head: &Head) -> Result<Self, EngineError> {
         let mut own = head.staging();
         let others = names(engine, head.range)?;
-        if planted(Canary::StagingMixed)
+        if planted(Mutant::StagingMixed)
             && let Some(other) = others.first()
         {
             own.clone_from(other);
@@ -101,7 +101,7 @@ impl<E: Engine> Staging<E> {
         }
         match read(&self.area, span, Timestamp::ZERO, bytes) {
             Ok(None) => Ok(Staged::Nothing),
-            Ok(Some(content)) if is_same(&content) || planted(Canary::StagingMixed) => Ok(Staged::Whole),
+            Ok(Some(content)) if is_same(&content) || planted(Mutant::StagingMixed) => Ok(Staged::Whole),
             Ok(Some(_)) | Err(EngineError::Corruption { .. }) => Ok(Staged::Other),
             Err(error) => Err(error),
         }

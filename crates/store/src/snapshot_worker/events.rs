@@ -4,7 +4,7 @@ use raft::{LogIndex, NodeId, RangeId, SnapshotMeta};
 
 use super::SnapshotWorker;
 use super::range::{Follower, RangeSnapshots, Surroundings};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::{Format, Stage};
@@ -137,7 +137,7 @@ impl<E: Engine> RangeSnapshots<E> {
             let detail = format!("cannot install the snapshot up to {}: it is not here", meta.last);
             return Err(EngineError::Refused { detail }.into());
         };
-        if install.head().is_after_split() && !planted(Canary::InstallBeforeFlush) {
+        if install.head().is_after_split() && !planted(Mutant::InstallBeforeFlush) {
             // Once the intent is durable, a start can no longer apply the splits again that led to this range or came
             // from its log.
             around.engine.flush()?;

@@ -9,10 +9,10 @@ use super::admin::{AdminError, AdminReply, AdminRequest};
 use super::disk::BatchSeq;
 use super::membership::Removal;
 use super::network::NodeEnvelope;
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::effects;
 use crate::command::request::Token;
+use crate::mutant::{Mutant, planted};
 use crate::range::{FIRST_USER_RANGE, RangeKind};
 use crate::replica::{Now, Report};
 use crate::storage::engine::Engine;
@@ -68,7 +68,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     fn step(&mut self, now: Now, header: &Header, mut message: Message) {
         // Damaged entries must not reach the log: once appended, they would be acknowledged.
-        if !is_intact(&message) && !planted(Canary::AppendsDamaged) {
+        if !is_intact(&message) && !planted(Mutant::AppendsDamaged) {
             self.counters.damaged_messages += 1;
             return;
         }
@@ -102,16 +102,16 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     fn is_too_much(&self, message: &Message) -> bool {
         let Body::Append(Append { entries, .. }) = &message.body else { return false };
         let is_new_command = |entry: &Entry| {
-            (entry.term == message.term || planted(Canary::CongestedRefusesOldTerms))
+            (entry.term == message.term || planted(Mutant::CongestedRefusesOldTerms))
                 && matches!(entry.payload, Payload::Command(_))
         };
         let is_refused = if message.range == FIRST_RANGE && self.replicas.is_split() {
             // All other ranges depend on the system range. Its commands are few and small, except for those of etcd.
             self.throttle.is_overrun()
                 && entries.iter().any(effects::is_etcd)
-                && !planted(Canary::OverrunTakesEtcd)
+                && !planted(Mutant::OverrunTakesEtcd)
         } else {
-            self.throttle.is_stopped() && !entries.is_empty() && !planted(Canary::CongestedTakesCommands)
+            self.throttle.is_stopped() && !entries.is_empty() && !planted(Mutant::CongestedTakesCommands)
         };
         is_refused && entries.iter().all(is_new_command)
     }
@@ -123,7 +123,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             | Body::Vote(_)
             | Body::PreVoteReply(_)
             | Body::VoteReply(_)
-            | Body::TimeoutNow(_) => self.membership.is_accepted() || planted(Canary::VotesBeforeAccepted),
+            | Body::TimeoutNow(_) => self.membership.is_accepted() || planted(Mutant::VotesBeforeAccepted),
             Body::Append(_) => self.disk.unpersisted_bytes() <= self.settings.raft.unpersisted_bytes,
             _ => true,
         };
@@ -149,7 +149,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         }
         self.each(now, |replica, _| replica.suspect(now, node));
-        if self.peers.liveness.suspect(node) && !planted(Canary::QuiescentWithoutLeader) {
+        if self.peers.liveness.suspect(node) && !planted(Mutant::QuiescentWithoutLeader) {
             self.unquiesce_ranges(now, None);
         }
     }

@@ -8,9 +8,9 @@ use super::balancer::PlanJob;
 use super::disk::BatchSeq;
 use super::network::NodeEnvelope;
 use super::scheduler::{Done, Duty, Workers};
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::request::{self, Reply, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Outbox, SnapshotEvent, StoreFault};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::{LogBatch, LogReader};
@@ -133,7 +133,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.scheduler.schedule(range, replica.next_deadline());
         self.note_result(done);
         self.replicas.served(range, standing);
-        if has_lost_disk && !self.membership.has_lost_disk() && !planted(Canary::LostDiskOfOneRange) {
+        if has_lost_disk && !self.membership.has_lost_disk() && !planted(Mutant::LostDiskOfOneRange) {
             self.membership.lose_disk();
             let overruled = self.is_overruled(now, range);
             self.each(now, |replica, _| replica.lose_disk(overruled));
@@ -199,8 +199,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.scheduler.add_sweeps(sweeps, applied_effort, &self.settings);
         self.membership.record_first_voters(&mut items);
         let log = self.disk.submit(writes, items);
-        let keeps_waiting = planted(Canary::AwaitsSyncOfNothing)
-            || planted(Canary::ReadsHoldUpWrites) && self.scheduler.has_work();
+        let keeps_waiting = planted(Mutant::AwaitsSyncOfNothing)
+            || planted(Mutant::ReadsHoldUpWrites) && self.scheduler.has_work();
         if self.disk.unpersisted_bytes() == 0 && !keeps_waiting {
             self.throttle.log_idle(self.replicas.waiting_bytes(), &self.settings);
         }

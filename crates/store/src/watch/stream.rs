@@ -14,8 +14,8 @@ use super::feeds::Feeds;
 use super::pass::Pass;
 use super::requests::{Purpose, Requests};
 use super::{LocalKeys, Response, Settings, WatchError, WatchId};
-use crate::canary::{Canary, planted};
 use crate::command::request::{ChangesPage, Consistency, Content, Event, Limits, Query, Read, Request};
+use crate::mutant::{Mutant, planted};
 use crate::types::{Bounds, Timestamp};
 
 /// What a watch needs to get on.
@@ -85,7 +85,7 @@ impl Stream {
     /// response could get a timestamp before the start of the watch.
     pub(super) fn close_first(&mut self, local: &LocalKeys, present: Timestamp) {
         self.closing =
-            Pass::closing(local.within(&self.keys), present).filter(|_| !planted(Canary::WatchStartsOpen));
+            Pass::closing(local.within(&self.keys), present).filter(|_| !planted(Mutant::WatchStartsOpen));
     }
 
     pub(super) fn checkpoint(&self) -> Timestamp {
@@ -132,7 +132,7 @@ impl Stream {
 
     /// Notes that the feeds deliver its events above `latest`, and begins the pass for the others.
     pub(super) fn joined(&mut self, latest: Timestamp) {
-        if planted(Canary::JoinsAhead) {
+        if planted(Mutant::JoinsAhead) {
             self.frontier = latest;
         }
         (self.follows, self.keys_only) = (true, false);
@@ -147,7 +147,7 @@ impl Stream {
     /// Takes events, some of which it may have had before.
     pub(super) fn add(&mut self, events: &[Arc<Shared>]) {
         let is_new =
-            |shared: &&Arc<Shared>| shared.event.version > self.frontier || planted(Canary::RepeatsPage);
+            |shared: &&Arc<Shared>| shared.event.version > self.frontier || planted(Mutant::RepeatsPage);
         events.iter().filter(is_new).for_each(|shared| self.buffer.insert(Arc::clone(shared)));
     }
 
@@ -160,7 +160,7 @@ impl Stream {
         if self.pass.is_some() && !std::mem::replace(&mut self.keys_only, true) {
             self.buffer.omit_values();
         }
-        let Some(dropped) = self.buffer.truncate(bytes).filter(|_| !planted(Canary::DropKeepsFrontier))
+        let Some(dropped) = self.buffer.truncate(bytes).filter(|_| !planted(Mutant::DropKeepsFrontier))
         else {
             return false;
         };
@@ -246,7 +246,7 @@ impl Stream {
         let events = self.buffer.pop(count);
         let unsent = self.buffer.oldest().map_or(Timestamp::MAX, |oldest| oldest.version.previous());
         self.checkpoint = match events.last() {
-            Some(last) if planted(Canary::CheckpointTooEarly) => last.version,
+            Some(last) if planted(Mutant::CheckpointTooEarly) => last.version,
             _ => self.frontier.min(unsent),
         };
         self.owed.take_if(|(owed, _)| *owed <= self.checkpoint);

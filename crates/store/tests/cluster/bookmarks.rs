@@ -1,9 +1,9 @@
 //! Tests of bookmarks.
 
 use bytes::Bytes;
-use store::canary::Canary;
 use store::command::bookmark::Bookmark;
 use store::command::request::{Consistency, Reply, Request, RequestError};
+use store::mutant::Mutant;
 use store::types::{ClusterVersion, Timestamp};
 
 use crate::cluster::world::World;
@@ -53,7 +53,7 @@ fn a_bookmark_keeps_versions_across_restarts_until_it_moves() {
 
 #[test]
 fn bookmarks_end_when_any_member_is_short_of_space() {
-    catches(Canary::BookmarksFillDisks, || {
+    catches(Mutant::BookmarksFillDisks, || {
         let (mut world, ..) = bookmarked();
         let follower = (world.leader().unwrap() + 1) % 3;
         world.call(follower, |store, _| store.set_free_bytes(0));

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::RangeId;
-use store::canary::Canary;
 use store::command::request::{Changes, ChangesPage, Operation, Reply, Request, RequestError, Write};
+use store::mutant::Mutant;
 use store::types::{Bounds, ClusterVersion, Timestamp};
 
 use crate::cluster::ranges::{bytes, split};
@@ -92,7 +92,7 @@ fn a_page_without_values_has_many_versions_of_a_key_with_large_ones() {
 
 #[test]
 fn a_leader_that_cannot_reach_its_followers_closes_no_timestamp() {
-    catches(Canary::ClosesUnconfirmed, || {
+    catches(Mutant::ClosesUnconfirmed, || {
         let mut world = World::split_at(["m"]);
         let after = written(world.routed(put("a", "1")).unwrap());
         world.until("rest", World::is_quiescent);
@@ -108,7 +108,7 @@ fn a_leader_that_cannot_reach_its_followers_closes_no_timestamp() {
 
 #[test]
 fn changes_that_may_have_been_collected_are_refused() {
-    catches(Canary::ChangesBelowThreshold, || {
+    catches(Mutant::ChangesBelowThreshold, || {
         let mut world = World::of(1, 1, ClusterVersion::NEWEST);
         world.bootstrap(1);
         let first = written(world.done(put("k", "1")));

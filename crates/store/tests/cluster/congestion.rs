@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::RangeId;
-use store::canary::Canary;
 use store::command::request::{Consistency, Request, RequestError, Token};
+use store::mutant::Mutant;
 use store::replica::Settings;
 use store::store::AdminRequest;
 
@@ -58,7 +58,7 @@ fn writes_are_delayed_and_then_refused_while_reads_and_heartbeats_go_on() {
 
 #[test]
 fn a_follower_takes_no_commands_until_its_compactions_have_caught_up() {
-    catches(Canary::CongestedTakesCommands, || {
+    catches(Mutant::CongestedTakesCommands, || {
         let (mut world, leader) = cluster();
         let follower = (leader + 1) % 3;
         let before = world.status(follower).unwrap().raft;
@@ -74,7 +74,7 @@ fn a_follower_takes_no_commands_until_its_compactions_have_caught_up() {
 
 #[test]
 fn a_follower_that_takes_no_commands_sends_reads_to_the_leader() {
-    catches(Canary::CongestedKeepsReads, || {
+    catches(Mutant::CongestedKeepsReads, || {
         let (mut world, leader) = cluster();
         let follower = (leader + 1) % 3;
         congest(&mut world, follower, 100);
@@ -94,7 +94,7 @@ fn a_follower_that_takes_no_commands_sends_reads_to_the_leader() {
 
 #[test]
 fn a_congested_follower_lets_a_new_leader_serve_reads() {
-    catches(Canary::CongestedRefusesOldTerms, || {
+    catches(Mutant::CongestedRefusesOldTerms, || {
         // The old command travels without the first entry of the new leader, which would take it along.
         let (mut world, leader) = cluster_with(|settings| Arc::make_mut(&mut settings.raft).append_bytes = 1);
         congest(&mut world, (leader + 1) % 3, 100);
@@ -108,7 +108,7 @@ fn a_congested_follower_lets_a_new_leader_serve_reads() {
 
 #[test]
 fn delayed_writes_are_not_overtaken() {
-    catches(Canary::DelayedOvertaken, || {
+    catches(Mutant::DelayedOvertaken, || {
         let (mut world, leader) = cluster();
         congest(&mut world, leader, 90);
         world.request(leader, put("k", "2"));
@@ -121,7 +121,7 @@ fn delayed_writes_are_not_overtaken() {
 
 #[test]
 fn writes_wait_for_flushes_while_reads_and_heartbeats_go_on() {
-    catches(Canary::WritesOutrunFlushes, || {
+    catches(Mutant::WritesOutrunFlushes, || {
         let (mut world, leader) = cluster();
         let term = world.status(leader).unwrap().raft.term;
         set_flushes_behind(&mut world, leader, true);
@@ -139,7 +139,7 @@ fn writes_wait_for_flushes_while_reads_and_heartbeats_go_on() {
 
 #[test]
 fn a_write_that_waits_for_flushes_in_vain_is_refused_and_never_done() {
-    catches(Canary::WaitsForFlushesForever, || {
+    catches(Mutant::WaitsForFlushesForever, || {
         let (mut world, leader) = cluster();
         set_flushes_behind(&mut world, leader, true);
         let token = world.request(leader, put("k", "2"));
@@ -153,7 +153,7 @@ fn a_write_that_waits_for_flushes_in_vain_is_refused_and_never_done() {
 
 #[test]
 fn a_follower_takes_no_commands_until_its_flushes_have_caught_up() {
-    catches(Canary::WritesOutrunFlushes, || {
+    catches(Mutant::WritesOutrunFlushes, || {
         let (mut world, leader) = cluster();
         let follower = (leader + 1) % 3;
         let last = |world: &mut World, at| world.status(at).unwrap().raft.last;
@@ -180,7 +180,7 @@ fn stall_and_burst(world: &mut World, at: usize) -> Vec<Token> {
 
 #[test]
 fn a_burst_reaches_the_log_in_parts() {
-    catches(Canary::WritesOutrunLog, || {
+    catches(Mutant::WritesOutrunLog, || {
         let (mut world, leader) = cluster_with(three_writes_per_sync);
         let tokens = stall_and_burst(&mut world, leader);
         world.pass_millis(100);
@@ -194,7 +194,7 @@ fn a_burst_reaches_the_log_in_parts() {
 
 #[test]
 fn a_burst_does_not_gather_while_it_waits_for_the_oracle() {
-    catches(Canary::BurstGathersAtOracle, || {
+    catches(Mutant::BurstGathersAtOracle, || {
         let (mut world, range) = (World::split_with(["m"], three_writes_per_sync), RangeId(2));
         let oracle = world.leader().unwrap();
         let leader = (oracle + 1) % 3;
@@ -225,8 +225,8 @@ fn slow_split(world: &mut World) -> usize {
 
 #[test]
 fn a_burst_does_not_gather_while_it_is_parked() {
-    for canary in [Canary::BurstGathersWhileParked, Canary::BurstGathersOnRelease] {
-        catches(canary, || {
+    for mutant in [Mutant::BurstGathersWhileParked, Mutant::BurstGathersOnRelease] {
+        catches(mutant, || {
             let mut world = World::split_with(["m"], three_writes_per_sync);
             let leader = slow_split(&mut world);
             let last = |world: &World| world.replica_status(leader, RangeId(2)).unwrap().raft.last.index.0;
@@ -241,7 +241,7 @@ fn a_burst_does_not_gather_while_it_is_parked() {
 
 #[test]
 fn a_parked_write_and_refused_ones_hold_up_no_others() {
-    catches(Canary::AwaitsSyncOfNothing, || {
+    catches(Mutant::AwaitsSyncOfNothing, || {
         let mut world = World::split_with(["m"], three_writes_per_sync);
         let first = world.leader().unwrap();
         let other = id((first + 1) % 3);
@@ -260,7 +260,7 @@ fn a_parked_write_and_refused_ones_hold_up_no_others() {
 
 #[test]
 fn fewer_writes_pass_while_the_log_has_a_backlog() {
-    catches(Canary::BacklogIgnored, || {
+    catches(Mutant::BacklogIgnored, || {
         let (mut world, leader) = cluster_with(three_writes_per_sync);
         world.pass_millis(100);
         let last = |world: &World| world.status(leader).unwrap().raft.last.index.0;
@@ -279,7 +279,7 @@ fn fewer_writes_pass_while_the_log_has_a_backlog() {
 
 #[test]
 fn writes_that_wait_for_a_hung_log_are_sent_to_another_node() {
-    catches(Canary::WritesOutrunLog, || {
+    catches(Mutant::WritesOutrunLog, || {
         let (mut world, leader) = cluster_with(three_writes_per_sync);
         let tokens = stall_and_burst(&mut world, leader);
         world.pass_millis(430);
@@ -295,7 +295,7 @@ fn writes_that_wait_for_a_hung_log_are_sent_to_another_node() {
 
 #[test]
 fn refused_writes_hold_up_no_others() {
-    catches(Canary::AwaitsSyncOfNothing, || {
+    catches(Mutant::AwaitsSyncOfNothing, || {
         let (mut world, leader) = cluster_with(|settings| settings.sync_bytes = 1);
         world.pass_millis(500);
         let begun = world.time;
@@ -309,7 +309,7 @@ fn refused_writes_hold_up_no_others() {
 
 #[test]
 fn refused_writes_hold_up_no_others_beside_a_queue_of_reads() {
-    catches(Canary::ReadsHoldUpWrites, || {
+    catches(Mutant::ReadsHoldUpWrites, || {
         let (mut world, leader) = cluster_with(|settings| settings.sync_bytes = 1);
         let follower = (leader + 1) % 3;
         let at = written(world.done(put("k", &"v".repeat(1_000))));
@@ -329,7 +329,7 @@ fn refused_writes_hold_up_no_others_beside_a_queue_of_reads() {
 
 #[test]
 fn a_write_that_waits_for_too_many_syncs_is_refused() {
-    catches(Canary::WaitsForSyncsForever, || {
+    catches(Mutant::WaitsForSyncsForever, || {
         let (mut world, leader) = cluster_with(three_writes_per_sync);
         world.pass_millis(100);
         let last = stall_and_burst(&mut world, leader)[9];
@@ -347,7 +347,7 @@ fn a_write_that_waits_for_too_many_syncs_is_refused() {
 
 #[test]
 fn a_leader_steps_down_if_one_sync_takes_too_long_but_not_if_two_together_do() {
-    catches(Canary::BusyDiskSeemsStalled, || {
+    catches(Mutant::BusyDiskSeemsStalled, || {
         let (mut world, range) = (World::split_with(["m"], |_| {}), RangeId(2));
         let leader = world.leader().unwrap();
         let stalls = |world: &World| world.replica_status(leader, range).unwrap().counters.disk_stalls;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::canary::Canary;
 use store::command::request::{
     Condition, Consistency, Operation, Page, Query, Read, Reply, Request, Scan, Test, Write, WriteOutcome,
 };
+use store::mutant::Mutant;
 use store::replica::Settings;
 
 use crate::cluster::ranges::{bytes, split};
@@ -84,7 +84,7 @@ fn a_range_is_deleted_around_a_gap() {
 
 #[test]
 fn a_snapshot_brings_keys_into_a_gap() {
-    catches(Canary::GapsSurviveSnapshot, || {
+    catches(Mutant::GapsSurviveSnapshot, || {
         let mut world = cluster(&[]);
         let lagging = (world.leader().unwrap() + 1) % 3;
         world.leave_gap(lagging);
@@ -99,7 +99,7 @@ fn a_snapshot_brings_keys_into_a_gap() {
 
 #[test]
 fn a_merge_brings_keys_back_into_a_gap() {
-    catches(Canary::GapsSurviveMerge, || {
+    catches(Mutant::GapsSurviveMerge, || {
         let mut world = cluster(&["m"]);
         let leader = world.leader().unwrap();
         world.leave_gap(leader);

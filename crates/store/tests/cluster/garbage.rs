@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::canary::Canary;
 use store::command::request::{Consistency, Operation, Request, RequestError, Write};
+use store::mutant::Mutant;
 use store::range::gc::flushed_threshold;
 use store::replica::Settings;
 use store::storage::engine::Engine;
@@ -141,7 +141,7 @@ fn writers_cannot_outrun_garbage_collection() {
 #[test]
 fn a_sweep_goes_on_soon_after_a_stall() {
     const KEYS: usize = 100;
-    catches(Canary::PauseUnbounded, || {
+    catches(Mutant::PauseUnbounded, || {
         let mut world = one_node(25, |settings| settings.sweep_versions = 2);
         let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
         for key in (0..2 * KEYS).map(|turn| turn % KEYS) {
@@ -232,7 +232,7 @@ fn a_long_sweep_is_flushed_once() {
 
 #[test]
 fn compactions_drop_nothing_until_the_threshold_is_flushed() {
-    catches(Canary::DropsBeforeFlush, || {
+    catches(Mutant::DropsBeforeFlush, || {
         let mut world = one_node(25, |settings| settings.flush_entries = usize::MAX);
         world.done(put("k", "1"));
         let (second, engine) = (written(world.done(put("k", "2"))), world.nodes[0].engine.clone());

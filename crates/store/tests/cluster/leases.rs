@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use raft::{Envelope, Header, LogIndex, Peer, RangeId, Target, Time};
-use store::canary::Canary;
 use store::command::control::{AskTimers, ControlMessage, TimersPage};
 use store::command::request::{
     Condition, Consistency, LeaseId, Operation, Reply, Request, RequestError, Test, Write,
 };
+use store::mutant::Mutant;
 use store::store::{AdminRequest, NodeEnvelope};
 use store::types::{ClusterVersion, FIRST_RANGE, LeaseName, Ttl};
 
@@ -110,7 +110,7 @@ fn the_leases_of_all_ranges_share_the_memory_of_a_node() {
 
 #[test]
 fn leases_are_kept_alive_on_full_disks() {
-    catches(Canary::KeepAliveShed, || {
+    catches(Mutant::KeepAliveShed, || {
         let mut world = World::split_at(UNSPLIT);
         let lease = world.lease("k");
         world.nodes.iter_mut().for_each(|node| node.store.as_mut().unwrap().set_free_bytes(0));
@@ -122,7 +122,7 @@ fn leases_are_kept_alive_on_full_disks() {
 
 #[test]
 fn a_keep_alive_counts_even_if_there_is_no_timestamp_for_it() {
-    catches(Canary::RefusalNotCounted, || {
+    catches(Mutant::RefusalNotCounted, || {
         let mut world = World::split_at(["m"]);
         let (lease, leader) = (world.lease("x"), world.leader().unwrap());
         world.mute(FIRST_RANGE);
@@ -141,7 +141,7 @@ fn a_keep_alive_counts_even_if_there_is_no_timestamp_for_it() {
 
 #[test]
 fn holders_have_time_to_find_a_new_leader() {
-    catches(Canary::NoGrace, || {
+    catches(Mutant::NoGrace, || {
         let mut world = World::split_at(UNSPLIT);
         let lease = world.lease("k");
         world.settle();
@@ -156,7 +156,7 @@ fn holders_have_time_to_find_a_new_leader() {
 
 #[test]
 fn holders_have_time_to_reach_a_leader_that_was_paused() {
-    catches(Canary::NoGrace, || {
+    catches(Mutant::NoGrace, || {
         let mut world = World::of(1, 1, ClusterVersion::NEWEST);
         world.bootstrap(1);
         world.done(put("first", "write"));
@@ -172,7 +172,7 @@ fn holders_have_time_to_reach_a_leader_that_was_paused() {
 
 #[test]
 fn a_keep_alive_overtakes_an_expiry_that_waits_for_its_timestamp() {
-    catches(Canary::ExpiryJudgedEarly, || {
+    catches(Mutant::ExpiryJudgedEarly, || {
         let mut world = World::split_at(["m"]);
         let (lease, leader) = (world.lease("x"), world.leader().unwrap());
         world.pass_millis(1_990);
@@ -184,7 +184,7 @@ fn a_keep_alive_overtakes_an_expiry_that_waits_for_its_timestamp() {
 
 #[test]
 fn a_keep_alive_sees_a_delete_in_flight() {
-    catches(Canary::AliveAfterExpiry, || {
+    catches(Mutant::AliveAfterExpiry, || {
         let mut world = World::split_at(UNSPLIT);
         let lease = world.lease("k");
         world.submit(delete("k"));
@@ -194,7 +194,7 @@ fn a_keep_alive_sees_a_delete_in_flight() {
 
 #[test]
 fn a_replica_that_has_skipped_keep_alives_ends_no_lease_early() {
-    catches(Canary::TimersSurviveSnapshot, || {
+    catches(Mutant::TimersSurviveSnapshot, || {
         let mut world = World::split_at(UNSPLIT);
         let (lease, lagging) = (world.lease("k"), (world.leader().unwrap() + 1) % 3);
         world.settle();
@@ -218,7 +218,7 @@ fn a_replica_that_has_skipped_keep_alives_ends_no_lease_early() {
 
 #[test]
 fn elections_keep_no_dead_lease_alive() {
-    catches(Canary::ElectionRenews, || {
+    catches(Mutant::ElectionRenews, || {
         let mut world = World::split_at(UNSPLIT);
         world.lease("k");
         for _ in 0..3 {
@@ -231,7 +231,7 @@ fn elections_keep_no_dead_lease_alive() {
 
 #[test]
 fn a_lease_outlives_a_transaction_that_has_prepared_a_condition_on_it() {
-    catches(Canary::ExpiryIgnoresLocks, || {
+    catches(Mutant::ExpiryIgnoresLocks, || {
         let mut world = World::split_at(["m"]);
         let LeaseId { key, version } = world.lease("x");
         world.routed(put("a", "wakes its range")).unwrap();
@@ -311,13 +311,13 @@ fn a_rolling_restart_keeps_no_dead_lease_alive() {
         world.pass_millis(900);
         assert_eq!(world.leases(), 0);
     }
-    catches(Canary::RestartRenews, || roll(World::split_at(UNSPLIT)));
-    catches(Canary::RestartRenews, || roll(World::split_at(["m"])));
+    catches(Mutant::RestartRenews, || roll(World::split_at(UNSPLIT)));
+    catches(Mutant::RestartRenews, || roll(World::split_at(["m"])));
 }
 
 #[test]
 fn keep_alives_that_a_node_has_missed_do_not_count_from_its_return() {
-    catches(Canary::TimersAskedBeforeCatchUp, || {
+    catches(Mutant::TimersAskedBeforeCatchUp, || {
         let mut world = World::split_at(UNSPLIT);
         let version = written(world.routed(put_with_ttl("k", 5_000)).unwrap());
         let away = (world.leader().unwrap() + 1) % 3;
@@ -340,7 +340,7 @@ fn keep_alives_that_a_node_has_missed_do_not_count_from_its_return() {
 
 #[test]
 fn a_snapshot_keeps_no_dead_lease_alive() {
-    catches(Canary::RestartRenews, || {
+    catches(Mutant::RestartRenews, || {
         let mut world = World::split_at(UNSPLIT);
         world.routed(put_with_ttl("k", 8_000)).unwrap();
         let (end, lagging) = (world.time + Duration::from_secs(8), (world.leader().unwrap() + 1) % 3);
@@ -358,7 +358,7 @@ fn a_snapshot_keeps_no_dead_lease_alive() {
 
 #[test]
 fn a_timer_from_before_a_keep_alive_ends_no_lease_early() {
-    catches(Canary::TakesOutdatedTimer, || {
+    catches(Mutant::TakesOutdatedTimer, || {
         let mut world = World::split_at(UNSPLIT);
         let (lease, follower) = (world.lease("k"), (world.leader().unwrap() + 1) % 3);
         world.pass_millis(1_000);
@@ -374,7 +374,7 @@ fn a_timer_from_before_a_keep_alive_ends_no_lease_early() {
 
 #[test]
 fn a_timer_of_a_follower_does_not_undo_a_keep_alive_in_flight() {
-    catches(Canary::LeaderTakesTimer, || {
+    catches(Mutant::LeaderTakesTimer, || {
         let mut world = World::split_at(UNSPLIT);
         let (lease, leader) = (world.lease("k"), world.leader().unwrap());
         world.pass_millis(1_900);

@@ -35,10 +35,10 @@ mod workers;
 mod world;
 
 use bytes::Bytes;
-use store::canary::{Canary, Planted};
 use store::command::request::{
     self, Consistency, Operation, Query, Read, Reply, Request, Write, WriteOutcome,
 };
+use store::mutant::{Mutant, Planted};
 use store::types::Timestamp;
 
 use world::World;
@@ -73,10 +73,10 @@ fn value(reply: request::Result<Reply>) -> (Timestamp, Option<Bytes>) {
 }
 
 /// Runs a scenario, and checks that it fails with the bug that it is about.
-fn catches(canary: Canary, scenario: fn()) {
+fn catches(mutant: Mutant, scenario: fn()) {
     scenario();
-    let _planted = Planted::new(Some(canary));
-    assert!(std::panic::catch_unwind(scenario).is_err(), "{canary:?} is not caught");
+    let _planted = Planted::new(Some(mutant));
+    assert!(std::panic::catch_unwind(scenario).is_err(), "{mutant:?} is not caught");
 }
 
 /// Disconnects a node from all others.

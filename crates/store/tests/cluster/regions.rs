@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use store::canary::Canary;
 use store::command::layout::{Drain, LayoutChange, Places, RegionsChange, Rule};
 use store::command::request::{self, Consistency, Reply, Request, RequestError};
+use store::mutant::Mutant;
 use store::store::{AdminRequest, Listed, RuleState, RuleStatus};
 use store::types::{ClusterVersion, FIRST_RANGE};
 
@@ -193,7 +193,7 @@ fn a_cluster_goes_on_without_any_one_region() {
 
 #[test]
 fn balancing_leaves_leaders_in_their_region() {
-    catches(Canary::SpreadIgnoresRule, || {
+    catches(Mutant::SpreadIgnoresRule, || {
         let mut world = cluster(3, |_| {});
         world.follow(vec![("", rule("xyz", "", false)), ("c", rule("zxy", "", false))]);
         let term = world.range_with("c").term;
@@ -204,7 +204,7 @@ fn balancing_leaves_leaders_in_their_region() {
 
 #[test]
 fn a_region_that_comes_and_goes_gets_no_leaders() {
-    catches(Canary::ReturnsAtOnce, || {
+    catches(Mutant::ReturnsAtOnce, || {
         let mut world = cluster(3, |settings| settings.maintenance_interval = Duration::from_millis(100));
         world.follow(vec![("", rule("xyz", "", false))]);
         for _ in 0..3 {

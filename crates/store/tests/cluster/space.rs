@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::Term;
-use store::canary::Canary;
 use store::command::request::{self, Consistency, Operation, Reply, Request, RequestError, Write};
+use store::mutant::Mutant;
 
 use crate::cluster::ranges::bytes;
 use crate::cluster::world::World;
@@ -125,7 +125,7 @@ impl World {
 
 #[test]
 fn writes_that_free_space_are_accepted_in_all_their_ranges() {
-    catches(Canary::PartCannotFreeSpace, || {
+    catches(Mutant::PartCannotFreeSpace, || {
         for splits in [&[][..], &["h", "p"]] {
             let mut world = World::without_space(splits);
             written(world.put_to_free(&["a", "k", "z"], 100).unwrap());
@@ -136,7 +136,7 @@ fn writes_that_free_space_are_accepted_in_all_their_ranges() {
 
 #[test]
 fn the_overdraft_is_limited_and_keeps_room_for_small_writes() {
-    catches(Canary::OverdraftUnlimited, || {
+    catches(Mutant::OverdraftUnlimited, || {
         let mut world = World::without_space(&[]);
         assert_eq!(world.use_overdraft(), 4);
         assert!(matches!(world.put_to_free(&["k"], 10_000), Err(RequestError::DiskReserve { .. })));
@@ -146,7 +146,7 @@ fn the_overdraft_is_limited_and_keeps_room_for_small_writes() {
 
 #[test]
 fn the_overdraft_comes_back_only_with_the_space() {
-    catches(Canary::OverdraftIgnoresLoss, || {
+    catches(Mutant::OverdraftIgnoresLoss, || {
         let mut world = World::without_space(&[]);
         world.use_overdraft();
         for (free_bytes, accepted) in [(RESERVE - 50_000, 0), (RESERVE, 4)] {

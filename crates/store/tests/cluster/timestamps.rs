@@ -1,7 +1,7 @@
 //! Timestamps far from the oracle, at the moments at which overlapping requests and spares could go wrong.
 
-use store::canary::Canary;
 use store::command::request::{Consistency, Reply, Request};
+use store::mutant::Mutant;
 use store::store::AdminRequest;
 use store::types::{FIRST_RANGE, Timestamp};
 
@@ -44,7 +44,7 @@ impl World {
 
 #[test]
 fn a_get_waits_for_a_write_in_any_open_request() {
-    catches(Canary::GetWaitsForOldest, || {
+    catches(Mutant::GetWaitsForOldest, || {
         let mut world = with_far_keys(false);
         world.delay(0, FAR, 60);
         world.request(FAR, put("c1", "other"));
@@ -59,7 +59,7 @@ fn a_get_waits_for_a_write_in_any_open_request() {
 
 #[test]
 fn a_block_that_was_overtaken_is_not_used() {
-    catches(Canary::OldGrantUsed, || {
+    catches(Mutant::OldGrantUsed, || {
         // Which of the two is repeated first depends on the phase of the heartbeats.
         for phase in 0..TRIP {
             let mut world = with_far_keys(false);
@@ -81,7 +81,7 @@ fn a_block_that_was_overtaken_is_not_used() {
 
 #[test]
 fn a_new_leader_takes_no_spares_from_before_its_time() {
-    catches(Canary::SpareBeforeOffice, || {
+    catches(Mutant::SpareBeforeOffice, || {
         let mut world = with_local_rule();
         let range = world.range_with("c").range;
         world.administer(FAR, AdminRequest::Transfer { range, to: id(1) }).unwrap();
@@ -101,7 +101,7 @@ fn a_new_leader_takes_no_spares_from_before_its_time() {
 
 #[test]
 fn a_node_without_the_oracle_soon_stops_writing() {
-    catches(Canary::SpareStays, || {
+    catches(Mutant::SpareStays, || {
         let mut world = with_local_rule();
         world.muted.extend((0..3).map(|at| (FIRST_RANGE, at)));
         world.pass_millis(600);
@@ -111,7 +111,7 @@ fn a_node_without_the_oracle_soon_stops_writing() {
 
 #[test]
 fn a_range_is_local_only_once_it_is_split_at_the_rule() {
-    catches(Canary::LocalBeyondRule, || {
+    catches(Mutant::LocalBeyondRule, || {
         let mut world = with_far_keys(false);
         // The range of c is split at its next maintenance, and has the stricter keys until then.
         let rules = vec![("c", rule("zyx", "", true)), ("c5", rule("zyx", "", false))];
@@ -125,7 +125,7 @@ fn a_range_is_local_only_once_it_is_split_at_the_rule() {
 
 #[test]
 fn a_write_of_a_new_session_asks_the_clock() {
-    catches(Canary::SpareMissesSession, || {
+    catches(Mutant::SpareMissesSession, || {
         let mut world = with_local_rule();
         world.delay(0, FAR, 60);
         let session = world.open_session();

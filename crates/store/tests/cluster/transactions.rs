@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::canary::Canary;
 use store::command::request::{
     self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
+use store::mutant::Mutant;
 use store::types::{ClusterVersion, Timestamp};
 
 use crate::cluster::ranges::{bytes, numbered, split};
@@ -277,7 +277,7 @@ fn a_claim_holds_up_younger_writes_until_it_is_used_released_or_expired() {
 
 #[test]
 fn a_transaction_that_has_outlasted_its_claim_gets_twice_the_time() {
-    catches(Canary::ClaimNotExtended, || {
+    catches(Mutant::ClaimNotExtended, || {
         for turn in [Turn::Claimed, Turn::Awaited, Turn::KeptAndClaimed] {
             let mut world = World::split_at(LAYOUTS[1]);
             let (slow, other) = (world.begin(1), world.begin(2));
@@ -332,7 +332,7 @@ fn a_range_without_a_majority_holds_up_no_read_and_frees_the_keys_in_time() {
 
 #[test]
 fn a_range_takes_no_locks_while_its_node_is_congested() {
-    catches(Canary::CongestedTakesLocks, || {
+    catches(Mutant::CongestedTakesLocks, || {
         let mut world = World::split_at(LAYOUTS[1]);
         let (leader, priority) = (world.leader().unwrap(), world.begin(1));
         let congest = |world: &mut World, percent| {
@@ -381,7 +381,7 @@ fn writes_that_wait_leave_room_for_the_others() {
 
 #[test]
 fn a_write_is_reported_once_if_it_waits_for_a_transaction_in_any_range() {
-    catches(Canary::BlockedPartUnreported, || {
+    catches(Mutant::BlockedPartUnreported, || {
         for (layout, claimed) in
             LAYOUTS.into_iter().flat_map(|layout| [(layout, &["a"][..]), (layout, &["k", "z"])])
         {

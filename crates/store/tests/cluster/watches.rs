@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use store::canary::Canary;
 use store::command::request::{Content, RequestError, Token};
+use store::mutant::Mutant;
 use store::types::{Bounds, Place};
 use store::watch::{LocalKeys, Response, Settings, WatchError, WatchId, Watches};
 
@@ -89,7 +89,7 @@ fn stuck_watches_end_if_not_even_their_keys_fit() {
 
 #[test]
 fn a_watch_gets_the_local_write_after_its_first_response() {
-    catches(Canary::WatchStartsOpen, || {
+    catches(Mutant::WatchStartsOpen, || {
         let mut watching = Watching { world: with_local_rule(), ..Watching::new() };
         let mut local = LocalKeys::default();
         local.add(watching.world.nodes[0].store.as_ref().unwrap().layout().unwrap());

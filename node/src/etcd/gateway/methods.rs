@@ -8,7 +8,7 @@ use tonic::Status;
 use crate::etcd::errors;
 
 static DESCRIPTORS: LazyLock<Result<DescriptorPool, DescriptorError>> =
-    LazyLock::new(|| DescriptorPool::decode(etcd_api::DESCRIPTORS));
+    LazyLock::new(|| DescriptorPool::decode(etcd_proto::DESCRIPTORS));
 
 /// The paths after `/v3/`, and their methods.
 const METHODS: [(&str, &str); 29] = [

@@ -158,7 +158,7 @@ mod tests {
 
     /// Returns the messages of a body that stays pending after these pieces.
     fn endless(pieces: Vec<String>, memory: &RequestMemory) -> Requests {
-        let kind = DescriptorPool::decode(etcd_api::DESCRIPTORS)
+        let kind = DescriptorPool::decode(etcd_proto::DESCRIPTORS)
             .unwrap()
             .get_message_by_name("etcdserverpb.PutRequest");
         let pieces = stream::iter(pieces).map(|piece| Ok::<_, Status>(Frame::data(Bytes::from(piece))));

@@ -192,9 +192,9 @@ pub(super) fn http_status(code: Code) -> StatusCode {
 
 #[cfg(test)]
 mod tests {
-    use etcd_api::etcdserverpb::response_op::Response;
-    use etcd_api::etcdserverpb::{RangeResponse, ResponseHeader, ResponseOp, TxnResponse};
-    use etcd_api::mvccpb::KeyValue;
+    use etcd_proto::etcdserverpb::response_op::Response;
+    use etcd_proto::etcdserverpb::{RangeResponse, ResponseHeader, ResponseOp, TxnResponse};
+    use etcd_proto::mvccpb::KeyValue;
     use prost::Message;
     use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb;
+use etcd_proto::etcdserverpb;
 use futures_util::{TryStreamExt, stream};
 use proto::v1::ScanRequest;
 use proto::v1::kv_client::KvClient;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use etcd_api::etcdserverpb::StatusRequest;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_proto::etcdserverpb::StatusRequest;
+use etcd_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use prost::Message;
 
 use super::server::{Plan, Server};

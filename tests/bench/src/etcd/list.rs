@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use etcd_api::etcdserverpb::RangeRequest;
+use etcd_proto::etcdserverpb::RangeRequest;
 
 use super::{EtcdOptions, filled};
 use crate::cluster::{Setup, System};

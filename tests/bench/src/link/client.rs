@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::{Client, Error};
+use kvcluster::{Client, Error};
 use tokio::sync::OnceCell;
 
 use super::{BUSY, Failure};

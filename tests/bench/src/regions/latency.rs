@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::{Client, Write};
 use futures_util::future::{join_all, try_join_all};
+use kvcluster::{Client, Write};
 use proto::admin::v1::Rule;
 
 use super::DISTANCES;

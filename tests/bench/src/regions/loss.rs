@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use client::Client;
 use futures_util::future::try_join_all;
+use kvcluster::Client;
 
 use super::DISTANCES;
 use super::world::{VALUE, World, failed};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{Client, Consistency, ReadFrom};
+use kvcluster::{Client, Consistency, ReadFrom};
 use proto::admin::v1::Rule;
 use tokio::task::JoinSet;
 use tokio::time::interval;

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use bytes::Bytes;
-use client::Client;
+use kvcluster::Client;
 use proto::admin::v1::Rule;
 
 use crate::cluster::{Cluster, Ranges, Setup, System};

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::watch_client::WatchClient;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::mvccpb::event::EventType;
-use etcd_api::{etcdserverpb, mvccpb};
+use etcd_proto::etcdserverpb::watch_client::WatchClient;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::mvccpb::event::EventType;
+use etcd_proto::{etcdserverpb, mvccpb};
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};

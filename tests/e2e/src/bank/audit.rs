@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Client, Row, Scan};
 use futures_util::future::join_all;
+use kvcluster::{Client, Row, Scan};
 use proto::v1::kv_client::KvClient;
 use proto::v1::{Consistency, ScanRequest, consistency};
 use tokio::sync::watch;

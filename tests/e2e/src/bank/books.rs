@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Row;
+use kvcluster::Row;
 
 /// Number of accounts. One without a key holds 0, and they may be overdrawn, so the total is always 0.
 pub const ACCOUNTS: u32 = 40;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use client::{Client, Error, Scan};
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
+use kvcluster::{Client, Error, Scan};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 

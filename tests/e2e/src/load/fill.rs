@@ -1,7 +1,7 @@
 //! Fills a cluster with data, so that a new member has something to copy.
 
-use client::{Client, Error};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use kvcluster::{Client, Error};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 

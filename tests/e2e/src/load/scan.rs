@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use client::{Client, Error, Scan};
+use kvcluster::{Client, Error, Scan};
 
 use super::check::Violation;
 use super::history::{Done, Found, Outcome, Request};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use client::{Client, Error, Tls};
+use kvcluster::{Client, Error, Tls};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::sync::watch;

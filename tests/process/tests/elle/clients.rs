@@ -163,7 +163,7 @@ impl Client {
                 Outcome::Committed
             }
             Ok(Err(status)) => {
-                match client::status_detail::<v1::ErrorDetail>(&status, "kvcluster.v1.ErrorDetail")
+                match kvcluster::status_detail::<v1::ErrorDetail>(&status, "kvcluster.v1.ErrorDetail")
                     .and_then(|detail| detail.kind)
                 {
                     None | Some(Kind::OutcomeUnknown(_) | Kind::DeadlineExceeded(_)) => Outcome::Unknown,

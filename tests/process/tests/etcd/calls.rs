@@ -3,11 +3,11 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use etcd_api::etcdserverpb::request_op::Request;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::*;
-use etcd_api::mvccpb::event::EventType;
-use etcd_api::mvccpb::{Event, KeyValue};
+use etcd_proto::etcdserverpb::request_op::Request;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::etcdserverpb::*;
+use etcd_proto::mvccpb::event::EventType;
+use etcd_proto::mvccpb::{Event, KeyValue};
 use testing::{Cluster, Etcd, Options};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;

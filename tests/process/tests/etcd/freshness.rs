@@ -1,7 +1,7 @@
 //! Which calls may be answered from stale data, and how the others are confirmed.
 
-use etcd_api::etcdserverpb::request_op::Request;
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::request_op::Request;
+use etcd_proto::etcdserverpb::*;
 use process_tests::Proxies;
 use tonic::Code;
 

@@ -1,9 +1,9 @@
 //! Reads, writes, transactions and compaction.
 
-use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use etcd_api::etcdserverpb::request_op::Request;
-use etcd_api::etcdserverpb::response_op::Response;
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use etcd_proto::etcdserverpb::request_op::Request;
+use etcd_proto::etcdserverpb::response_op::Response;
+use etcd_proto::etcdserverpb::*;
 use proto::v1::GetRequest;
 use testing::Etcd;
 use tonic::Code;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::*;
 use tonic::Code;
 
 use super::calls::*;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use etcd_api::v3electionpb::election_client::ElectionClient;
-use etcd_api::v3electionpb::*;
-use etcd_api::v3lockpb::lock_client::LockClient;
-use etcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
+use etcd_proto::v3electionpb::election_client::ElectionClient;
+use etcd_proto::v3electionpb::*;
+use etcd_proto::v3lockpb::lock_client::LockClient;
+use etcd_proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
 use rustix::process::Signal;
 use testing::Etcd;
 use tokio::task::JoinHandle;
@@ -19,7 +19,7 @@ fn lock(etcd: &Etcd, lease: i64) -> JoinHandle<Result<LockResponse, Status>> {
 }
 
 async fn lease(etcd: &Etcd, id: i64) -> i64 {
-    let request = etcd_api::etcdserverpb::LeaseGrantRequest { id, ttl: 600 };
+    let request = etcd_proto::etcdserverpb::LeaseGrantRequest { id, ttl: 600 };
     etcd.leases().lease_grant(request).await.unwrap().into_inner().id
 }
 

@@ -4,10 +4,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use etcd_api::etcdserverpb::auth_client::AuthClient;
-use etcd_api::etcdserverpb::cluster_client::ClusterClient;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::auth_client::AuthClient;
+use etcd_proto::etcdserverpb::cluster_client::ClusterClient;
+use etcd_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_proto::etcdserverpb::*;
 use process_tests::Release;
 use proto::v1::kv_client::KvClient;
 use testing::{Cluster, Etcd, Options, wait_until};

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::*;
 use testing::{Cluster, Etcd, wait_until};
 use tokio::sync::watch::channel;
 use tonic::Code;

@@ -1,10 +1,10 @@
 //! TLS, the verbs for etcd's API, and the owners of leases.
 
 use certificates::Purpose;
-use etcd_api::etcdserverpb::request_op::Request;
-use etcd_api::etcdserverpb::*;
-use etcd_api::v3lockpb::LockRequest;
-use etcd_api::v3lockpb::lock_client::LockClient;
+use etcd_proto::etcdserverpb::request_op::Request;
+use etcd_proto::etcdserverpb::*;
+use etcd_proto::v3lockpb::LockRequest;
+use etcd_proto::v3lockpb::lock_client::LockClient;
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use serde_json::json;
 use testing::Etcd;

@@ -1,8 +1,8 @@
 //! Watches.
 
-use etcd_api::etcdserverpb::watch_create_request::FilterType;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::watch_create_request::FilterType;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::etcdserverpb::*;
 use testing::Etcd;
 
 use super::calls::*;

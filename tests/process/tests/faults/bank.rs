@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::Client;
 use futures_util::future::join_all;
+use kvcluster::Client;
 use process_tests::{Proxies, say};
 use proto::v1::consistency::Level;
 use proto::v1::kv_client::KvClient;

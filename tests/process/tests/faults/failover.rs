@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::Client;
+use kvcluster::Client;
 use process_tests::BadSyncs;
 use rustix::process::Signal;
 use testing::{Cluster, Options};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::{AlarmRequest, AlarmType, LeaseKeepAliveRequest, WatchRequest};
+use etcd_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_proto::etcdserverpb::watch_request::RequestUnion;
+use etcd_proto::etcdserverpb::{AlarmRequest, AlarmType, LeaseKeepAliveRequest, WatchRequest};
 use futures_util::{FutureExt, StreamExt, stream};
 use process_tests::{Load, refusal, say, verify};
 use proto::v1::error_detail::Kind;

@@ -1,8 +1,8 @@
 //! Ranges split by themselves as they grow.
 
 use bytes::Bytes;
-use client::{Client, Scan, Write};
 use futures_util::TryStreamExt;
+use kvcluster::{Client, Scan, Write};
 use process_tests::say;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -3,10 +3,10 @@
 
 use std::time::Instant;
 
-use client::{Client, Scan};
 use e2e::bank::{self, ACCOUNTS, account};
 use e2e::load::{self, SCANNED_KEYS, own_prefix, shared_key};
 use futures_util::TryStreamExt;
+use kvcluster::{Client, Scan};
 use process_tests::say;
 use testing::{Cluster, Options, Shares, wait_until};
 use tokio::sync::watch;

@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use client::{Client, Scan, Write};
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
+use kvcluster::{Client, Scan, Write};
 use process_tests::say;
 use proto::admin::v1::Rule;
 use testing::network::Region::{A, B, C};

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use etcd_api::etcdserverpb::*;
+use etcd_proto::etcdserverpb::*;
 use futures_util::future::join_all;
 use process_tests::MemoryCap;
 use proto::v1;

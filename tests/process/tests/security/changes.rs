@@ -39,7 +39,7 @@ async fn under_load(site: &Site, change: impl Future<Output = ()>) {
         let mut version = 0;
         while !is_over.get() {
             renew();
-            let written = client.put_if("app/chain", "", client::Test::VersionIs(version)).await.unwrap();
+            let written = client.put_if("app/chain", "", kvcluster::Test::VersionIs(version)).await.unwrap();
             assert_eq!(written.failure, None, "a write was lost or repeated");
             version = written.timestamp;
             tokio::time::sleep(PACE).await;

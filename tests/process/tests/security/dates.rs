@@ -15,7 +15,7 @@ use time::Duration;
 
 use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
 
-async fn warnings(node: SocketAddr, tls: Option<&client::Tls>) -> String {
+async fn warnings(node: SocketAddr, tls: Option<&kvcluster::Tls>) -> String {
     let progress = ClusterClient::new(channel(node, tls)).get_progress(GetProgressRequest {}).await;
     progress.unwrap().into_inner().certificate_warnings.concat()
 }
@@ -61,7 +61,7 @@ async fn the_whole_chain_counts_and_a_renewal_that_cannot_work_is_not_used() {
     {
         renew(folder.path(), usage, days);
         wait_until(cause, async || security().await?.certificate_problem.find(cause)).await;
-        let tls = client::Tls::new().authorities(path("root.crt"));
+        let tls = kvcluster::Tls::new().authorities(path("root.crt"));
         KvClient::new(channel(node.client_address(), Some(&tls))).get(get("k")).await.unwrap();
     }
 }
@@ -79,7 +79,7 @@ async fn a_member_warns_before_its_certificate_expires_and_an_expired_caller_is_
     let expired = site.certify("own", "app", &Purpose::Client, -Duration::MINUTE);
     let refused =
         KvClient::new(channel(node.client_address(), Some(&expired))).get(get("k")).await.unwrap_err();
-    let said = client::status_message(&refused);
+    let said = kvcluster::status_message(&refused);
     assert!(said.to_lowercase().contains("expired"), "{said}");
 }
 

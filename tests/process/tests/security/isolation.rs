@@ -165,7 +165,7 @@ async fn the_library_explains_a_wrong_token() {
     let client = site.client().tls(site.tls()).token_file(&file).connect().await.unwrap();
     let refused = client.put("app/k", "v").await.unwrap_err();
     assert!(
-        matches!(&refused, client::Error::Denied { message } if message.contains("expired")),
+        matches!(&refused, kvcluster::Error::Denied { message } if message.contains("expired")),
         "{refused}"
     );
 }

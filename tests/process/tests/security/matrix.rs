@@ -5,8 +5,8 @@ use std::fs;
 
 use bytes::Bytes;
 use certificates::Purpose;
-use client::Tls;
-use etcd_api::{etcdserverpb as etcd, v3electionpb as election, v3lockpb as lock};
+use etcd_proto::{etcdserverpb as etcd, v3electionpb as election, v3lockpb as lock};
+use kvcluster::Tls;
 use process_tests::calls::put_with_ttl;
 use prost::Message;
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
@@ -200,7 +200,7 @@ async fn outcome(node: &NodeProcess, row: &Row, path: &str, message: Vec<u8>) ->
             Code::PermissionDenied => '-',
             Code::Unauthenticated => 't',
             Code::Unavailable
-                if client::status_detail::<ErrorDetail>(status, "kvcluster.v1.ErrorDetail").is_some() =>
+                if kvcluster::status_detail::<ErrorDetail>(status, "kvcluster.v1.ErrorDetail").is_some() =>
             {
                 'l'
             }

@@ -12,7 +12,7 @@ use tonic::{Extensions, Request, Status};
 pub fn paths() -> Vec<String> {
     let sets = [
         proto::DESCRIPTORS,
-        etcd_api::DESCRIPTORS,
+        etcd_proto::DESCRIPTORS,
         tonic_health::pb::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use certificates::{Folder, Purpose};
-use client::{Builder, Client, Tls};
+use kvcluster::{Builder, Client, Tls};
 use proto::admin::v1::*;
 use proto::v1::GetRequest;
 use proto::v1::kv_client::KvClient;

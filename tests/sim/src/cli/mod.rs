@@ -1,7 +1,7 @@
 //! The commands that run simulations.
 
-mod canaries;
 mod explore;
+mod mutants;
 mod pool;
 mod replay;
 mod run;
@@ -19,7 +19,7 @@ pub enum Command {
     /// Replay one seed and print every event.
     Replay(replay::Arguments),
     /// Plant each known bug and count the seeds it takes to find it.
-    Canaries(canaries::Arguments),
+    Mutants(mutants::Arguments),
 }
 
 impl Command {
@@ -28,27 +28,27 @@ impl Command {
         match self {
             Self::Run(arguments) => run::run::<S>(arguments),
             Self::Replay(arguments) => replay::replay::<S>(arguments),
-            Self::Canaries(arguments) => canaries::canaries::<S>(arguments),
+            Self::Mutants(arguments) => mutants::mutants::<S>(arguments),
         }
     }
 }
 
 /// Looks up a planted bug by name.
-fn canary_called<S: Simulation>(name: &str) -> Result<S::Canary, String> {
-    let all = S::canaries();
-    let found = all.iter().find(|(known, _)| *known == name).map(|(_, canary)| *canary);
+fn mutant_called<S: Simulation>(name: &str) -> Result<S::Mutant, String> {
+    let all = S::mutants();
+    let found = all.iter().find(|(known, _)| *known == name).map(|(_, mutant)| *mutant);
     found.ok_or_else(|| {
         let names: Vec<&str> = all.iter().map(|(name, _)| *name).collect();
         format!("unknown bug {name:?}; known bugs: {}", names.join(", "))
     })
 }
 
-/// Resolves the `--canary` option. Prints an error and returns `None` if the name is unknown.
-fn canary_asked<S: Simulation>(name: Option<&str>) -> Option<Option<S::Canary>> {
-    match name.map(canary_called::<S>).transpose() {
-        Ok(canary) => Some(canary),
+/// Resolves the `--mutant` option. Prints an error and returns `None` if the name is unknown.
+fn mutant_asked<S: Simulation>(name: Option<&str>) -> Option<Option<S::Mutant>> {
+    match name.map(mutant_called::<S>).transpose() {
+        Ok(mutant) => Some(mutant),
         Err(what) => {
-            eprintln!("--canary: {what}");
+            eprintln!("--mutant: {what}");
             None
         }
     }
@@ -57,8 +57,8 @@ fn canary_asked<S: Simulation>(name: Option<&str>) -> Option<Option<S::Canary>> 
 /// Returns the command line that replays this job and prints every event.
 fn replay_command<S: Simulation>(job: &Job<S>) -> String {
     let mut command = format!("dev/cargo run --locked -p {}replay {}", S::COMMAND, job.seed);
-    if let Some((name, _)) = S::canaries().into_iter().find(|(_, canary)| Some(*canary) == job.canary) {
-        command += &format!(" --canary {name}");
+    if let Some((name, _)) = S::mutants().into_iter().find(|(_, mutant)| Some(*mutant) == job.mutant) {
+        command += &format!(" --mutant {name}");
     }
     if let Some(only) = &job.only {
         let numbers: Vec<String> = only.iter().map(usize::to_string).collect();

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::kit::run::{Job, Simulation};
 
-use super::canary_asked;
+use super::mutant_asked;
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -12,7 +12,7 @@ pub struct Arguments {
     seed: u64,
     /// Plant this bug.
     #[arg(long, value_name = "NAME")]
-    canary: Option<String>,
+    mutant: Option<String>,
     /// Inject only these faults of the schedule: comma-separated numbers, or "none".
     #[arg(long, value_name = "NUMBERS")]
     faults: Option<String>,
@@ -34,8 +34,8 @@ pub fn replay<S: Simulation>(arguments: &Arguments) -> bool {
             }
         },
     };
-    let Some(canary) = canary_asked::<S>(arguments.canary.as_deref()) else { return false };
-    let job = Job::<S> { seed: arguments.seed, canary, only, keep_text: !arguments.quiet };
+    let Some(mutant) = mutant_asked::<S>(arguments.mutant.as_deref()) else { return false };
+    let job = Job::<S> { seed: arguments.seed, mutant, only, keep_text: !arguments.quiet };
     let report = S::run(&job);
     let mut end = String::new();
     let _ = writeln!(

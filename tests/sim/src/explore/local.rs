@@ -2,7 +2,7 @@
 //! A global state is then a few numbers, and most steps are just look-ups: the core runs a hundred times less
 //! often than states are visited.
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{Body, Boot, Payload, RestoreError, RoleKind};
 
 use super::model::Model;
@@ -77,7 +77,7 @@ pub(super) struct Outcome {
 /// All local states, messages and outcomes, by number.
 pub(super) struct Locals<'a> {
     model: &'a Model,
-    canary: Option<Canary>,
+    mutant: Option<Mutant>,
     replicas: Vec<Replica>,
     summaries: Vec<Summary>,
     replica_numbers: Table,
@@ -89,10 +89,10 @@ pub(super) struct Locals<'a> {
 }
 
 impl<'a> Locals<'a> {
-    pub(super) fn new(model: &'a Model, canary: Option<Canary>) -> Self {
+    pub(super) fn new(model: &'a Model, mutant: Option<Mutant>) -> Self {
         Self {
             model,
-            canary,
+            mutant,
             replicas: Vec::new(),
             summaries: Vec::new(),
             replica_numbers: Table::new(),
@@ -106,7 +106,7 @@ impl<'a> Locals<'a> {
 
     /// Returns the number of node `n`'s initial state.
     pub(super) fn start(&mut self, n: u8) -> Result<u32, RestoreError> {
-        let replica = Replica::start(self.model, n, self.canary)?;
+        let replica = Replica::start(self.model, n, self.mutant)?;
         Ok(self.number(n, replica))
     }
 
@@ -146,7 +146,7 @@ impl<'a> Locals<'a> {
     fn run(&mut self, local: u32, input: &Input) -> Outcome {
         let before = &self.replicas[local as usize];
         let n = self.summaries[local as usize].node;
-        match before.after(self.model, self.canary, n, input) {
+        match before.after(self.model, self.mutant, n, input) {
             Ok((after, effects)) => {
                 let wrong = check_step(before, &after, input, &effects).err();
                 let next = self.number(n, after);

@@ -1,7 +1,7 @@
 //! The models to explore, and the planted bugs that each must find. Each model is as large as fits into half
 //! a minute; what one has to leave out, another covers.
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{Change, NodeId};
 
 use super::model::{Cost, Model, Start};
@@ -16,21 +16,21 @@ impl Model {
     }
 
     /// Planted bugs, each with the model that must find it.
-    pub const CANARIES: &[(Canary, &str)] = &[
-        (Canary::VoteBeforeSync, "elections"),
-        (Canary::VoteTwice, "elections"),
-        (Canary::LeadsBeforeDurability, "two-nodes"),
-        (Canary::AppendAckBeforeSync, "replication"),
-        (Canary::LeaderAckBeforeSync, "replication"),
-        (Canary::ApplyBeforeDurable, "replication"),
-        (Canary::VoteForShorterLog, "replication"),
-        (Canary::CommitOldTerm, "overwriting"),
-        (Canary::AppendAba, "overwriting"),
-        (Canary::TwoChanges, "demotions"),
-        (Canary::NoConfigurationRollback, "roll-back"),
-        (Canary::LearnerCounts, "roll-back"),
-        (Canary::StaleReadIndex, "reads"),
-        (Canary::ReadBeforeNoop, "reads"),
+    pub const MUTANTS: &[(Mutant, &str)] = &[
+        (Mutant::VoteBeforeSync, "elections"),
+        (Mutant::VoteTwice, "elections"),
+        (Mutant::LeadsBeforeDurability, "two-nodes"),
+        (Mutant::AppendAckBeforeSync, "replication"),
+        (Mutant::LeaderAckBeforeSync, "replication"),
+        (Mutant::ApplyBeforeDurable, "replication"),
+        (Mutant::VoteForShorterLog, "replication"),
+        (Mutant::CommitOldTerm, "overwriting"),
+        (Mutant::AppendAba, "overwriting"),
+        (Mutant::TwoChanges, "demotions"),
+        (Mutant::NoConfigurationRollback, "roll-back"),
+        (Mutant::LearnerCounts, "roll-back"),
+        (Mutant::StaleReadIndex, "reads"),
+        (Mutant::ReadBeforeNoop, "reads"),
     ];
 }
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{
     Body, Boot, Change, ClusterId, Entry, HardState, Header, Identity, LogIndex, LogWrite, Message, NodeId,
     Output, Peer, Raft, RangeId, ReadId, ReadMode, ReadReply, ReplicaId, RestoreError, Restored, RoleKind,
@@ -95,11 +95,11 @@ pub(super) struct Replica {
 
 impl Replica {
     /// Returns node `n` after its first start.
-    pub(super) fn start(model: &Model, n: u8, canary: Option<Canary>) -> Result<Self, RestoreError> {
+    pub(super) fn start(model: &Model, n: u8, mutant: Option<Mutant>) -> Result<Self, RestoreError> {
         let (hard_state, log) = model.disk(n);
         let disk = Disk { hard_state, log };
         let (boot, clock) = (1, Time::ZERO + ELECTION_TIMEOUT);
-        let raft = restart(model, n, boot, clock, &disk, canary)?;
+        let raft = restart(model, n, boot, clock, &disk, mutant)?;
         let mut replica = Self { raft, disk, queue: VecDeque::new(), boot, campaign: 0, clock };
         replica.forget_history();
         Ok(replica)
@@ -116,13 +116,13 @@ impl Replica {
     pub(super) fn after(
         &self,
         model: &Model,
-        canary: Option<Canary>,
+        mutant: Option<Mutant>,
         n: u8,
         input: &Input,
     ) -> Result<(Self, Effects), RestoreError> {
         let mut next = self.clone();
         let mut effects = Effects::default();
-        next.take(model, canary, n, input, &mut effects)?;
+        next.take(model, mutant, n, input, &mut effects)?;
         next.drain(n, &mut effects);
         while next.queue.len() > model.writes_under_way {
             next.write_done();
@@ -139,7 +139,7 @@ impl Replica {
     fn take(
         &mut self,
         model: &Model,
-        canary: Option<Canary>,
+        mutant: Option<Mutant>,
         n: u8,
         input: &Input,
         effects: &mut Effects,
@@ -163,7 +163,7 @@ impl Replica {
                 self.queue.clear();
                 self.boot += 1;
                 self.campaign = 0;
-                self.raft = restart(model, n, self.boot, now, &self.disk, canary)?;
+                self.raft = restart(model, n, self.boot, now, &self.disk, mutant)?;
             }
             Input::Propose(number) => {
                 let _ = self.raft.propose(now, Bytes::copy_from_slice(&[*number]));
@@ -258,7 +258,7 @@ fn restart(
     boot: u64,
     now: Time,
     disk: &Disk,
-    canary: Option<Canary>,
+    mutant: Option<Mutant>,
 ) -> Result<Raft, RestoreError> {
     let identity =
         Identity { cluster: CLUSTER, peer: peer(n, boot), range: RANGE, replica: ReplicaId(u64::from(n)) };
@@ -272,11 +272,11 @@ fn restart(
     let log = disk.log.iter().cloned();
     let restored = Restored::scan(disk.hard_state, SnapshotMeta::empty(), log, LogIndex::ZERO)?;
     let mut raft = Raft::restore(now, 0, identity, settings, restored)?;
-    canary.into_iter().for_each(|canary| raft.plant(canary));
+    mutant.into_iter().for_each(|mutant| raft.plant(mutant));
     if !model.heartbeats {
         // Acts as if all nodes had answered. This check only prevents changes that would leave no majority,
         // and safety must not depend on it.
-        raft.plant(Canary::ChangeOnOldAnswers);
+        raft.plant(Mutant::ChangeOnOldAnswers);
     }
     for other in (1..=model.voters + model.learners).filter(|other| *other != n) {
         introduce(&mut raft, now, other, n);

@@ -32,20 +32,20 @@ pub fn run_all(out: &mut impl Write, clock: &dyn Fn() -> f64) -> io::Result<bool
         good &= print_end(out, &search, &end)?;
     }
     writeln!(out, "{:<24} {:<15} {:>9} {:>6}  ", "planted bug", "model", "states", "steps")?;
-    for (canary, name) in Model::CANARIES {
+    for (mutant, name) in Model::MUTANTS {
         let Some(model) = models.iter().find(|model| model.name == *name) else {
-            writeln!(out, "{:<24} {name:<15} NO SUCH MODEL", canary.name())?;
+            writeln!(out, "{:<24} {name:<15} NO SUCH MODEL", mutant.name())?;
             good = false;
             continue;
         };
-        let mut search = Search::new(model, Some(*canary));
+        let mut search = Search::new(model, Some(*mutant));
         let end = search.run(MOST_STATES, |_, _| {});
         let found = match &end {
             Ok(End::Violated(steps, wrong)) => format!("{:>6}  {wrong}", steps.len()),
             Ok(End::Exhausted | End::GivenUp) | Err(_) => "NOT FOUND".into(),
         };
         good &= matches!(end, Ok(End::Violated(..)));
-        writeln!(out, "{:<24} {name:<15} {:>9} {found}", canary.name(), search.states())?;
+        writeln!(out, "{:<24} {name:<15} {:>9} {found}", mutant.name(), search.states())?;
     }
     Ok(good)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{NodeId, RestoreError, RoleKind};
 
 use super::forget::is_spent;
@@ -103,10 +103,10 @@ pub(super) enum End {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(model: &'a Model, canary: Option<Canary>) -> Self {
+    pub(super) fn new(model: &'a Model, mutant: Option<Mutant>) -> Self {
         Self {
             model,
-            locals: Locals::new(model, canary),
+            locals: Locals::new(model, mutant),
             reduced: true,
             histories: Vec::new(),
             history_numbers: BTreeMap::new(),
@@ -403,21 +403,21 @@ mod tests {
         let two = small_model("two-nodes", &[(Campaign, 2), (Crash, 1)]);
         let three = small_model("replication", &[(Campaign, 2), (Proposal, 1)]);
         let cases = [
-            (&two, Canary::LeadsBeforeDurability),
-            (&two, Canary::VoteBeforeSync),
-            (&two, Canary::AppendAckBeforeSync),
-            (&three, Canary::VoteTwice),
-            (&three, Canary::LeaderAckBeforeSync),
+            (&two, Mutant::LeadsBeforeDurability),
+            (&two, Mutant::VoteBeforeSync),
+            (&two, Mutant::AppendAckBeforeSync),
+            (&three, Mutant::VoteTwice),
+            (&three, Mutant::LeaderAckBeforeSync),
         ];
-        for (model, canary) in cases {
+        for (model, mutant) in cases {
             let steps = [true, false].map(|reduced| {
-                let mut search = Search { reduced, ..Search::new(model, Some(canary)) };
+                let mut search = Search { reduced, ..Search::new(model, Some(mutant)) };
                 match search.run(MOST, |_, _| {}) {
                     Ok(End::Violated(steps, _)) => steps.len(),
-                    other => panic!("{canary:?}: {other:?}"),
+                    other => panic!("{mutant:?}: {other:?}"),
                 }
             });
-            assert_eq!(steps[0], steps[1], "{canary:?}");
+            assert_eq!(steps[0], steps[1], "{mutant:?}");
         }
     }
 }

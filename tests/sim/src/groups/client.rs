@@ -1,6 +1,6 @@
 //! Clients: each runs one operation at a time, writes unique values and records every outcome in the history.
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{ProposeError, Raft, RangeId};
 
 use super::coverage::Mark;
@@ -161,7 +161,7 @@ impl World {
         let propose = if waiter.client.is_multiple_of(2) { Raft::propose } else { Raft::propose_quietly };
         match propose(&mut replica.raft, now, command) {
             Ok(at) => {
-                if self.canary == Some(Canary::ReplyBeforeApply) {
+                if self.mutant == Some(Mutant::ReplyBeforeApply) {
                     self.monitor.acknowledged(range, at)?;
                 }
                 let _ = replica.writes.insert((at.index, at.term), waiter);

@@ -29,7 +29,7 @@ mod shell;
 mod transfer;
 mod world;
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 
 use crate::history;
 use crate::kit::fault::Fault;
@@ -46,14 +46,14 @@ const CHECKER_STEPS: u64 = 20_000_000;
 pub struct Groups;
 
 impl Simulation for Groups {
-    type Canary = Canary;
+    type Mutant = Mutant;
 
     const COMMAND: &str = "sim -- ";
     const LEAST: (u64, u64) = (300, 10);
     const MOST_SEEDS: u64 = 3_000;
 
-    fn canaries() -> Vec<(&'static str, Canary)> {
-        Canary::ALL.iter().map(|canary| (canary.name(), *canary)).collect()
+    fn mutants() -> Vec<(&'static str, Mutant)> {
+        Mutant::ALL.iter().map(|mutant| (mutant.name(), *mutant)).collect()
     }
 
     fn faults(seed: u64) -> Vec<Fault> {
@@ -63,16 +63,16 @@ impl Simulation for Groups {
     fn run(job: &Job<Self>) -> Report {
         let mut report = Report::default();
         let plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
-        let made = guarded(|| World::new(plan, job.seed, job.canary, Trace::new(job.keep_text)));
+        let made = guarded(|| World::new(plan, job.seed, job.mutant, Trace::new(job.keep_text)));
         match made {
             Ok(mut world) => {
                 report.violation = guarded(|| world.run().and_then(|()| check_history(&world))).err();
                 world.report(&mut report);
                 // All other planted bugs have to be found by the main simulation.
                 if report.violation.is_none()
-                    && job.canary.is_none_or(|canary| canary == Canary::OtherHistoryIgnored)
+                    && job.mutant.is_none_or(|mutant| mutant == Mutant::OtherHistoryIgnored)
                 {
-                    report.violation = guarded(|| set_back::run(job.seed, job.canary)).err();
+                    report.violation = guarded(|| set_back::run(job.seed, job.mutant)).err();
                 }
             }
             Err(violation) => report.violation = Some(violation),

@@ -1,6 +1,6 @@
 //! Starting and stopping processes.
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{Boot, Header, Identity, Message, Raft, RangeId, Restored, Time};
 
 use super::coverage::Mark;
@@ -64,8 +64,8 @@ impl World {
         let raft = restored.and_then(|restored| Raft::restore(now, seed, identity, settings, restored));
         let mut raft = raft
             .map_err(|error| Violation::new("restart", format!("h{host} {range:?} cannot start: {error}")))?;
-        if let Some(canary) = self.canary {
-            raft.plant(canary);
+        if let Some(mutant) = self.mutant {
+            raft.plant(mutant);
         }
         let _ = self.hosts[host].replicas.insert(range, Replica::new(raft, machine));
         Ok(())
@@ -74,7 +74,7 @@ impl World {
     /// Gives an empty disk its identity, or creates the replica of an unknown range, when a message asks for
     /// it.
     pub(crate) fn admit(&mut self, host: usize, header: &Header, message: &Message) -> Result<(), Violation> {
-        let careless = self.canary == Some(Canary::EmptyDiskAnswers);
+        let careless = self.mutant == Some(Mutant::EmptyDiskAnswers);
         let state = &mut self.hosts[host];
         if state.condition != Condition::Fine || state.replicas.contains_key(&message.range) {
             return Ok(());

@@ -4,7 +4,7 @@
 //! and the others continue with a single history.
 
 use bytes::Bytes;
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{
     Boot, ClusterId, Configuration, DiskId, Entry, HardState, Header, Identity, LogIndex, LogWrite, Message,
     NodeId, Output, Payload, Peer, Raft, RangeId, ReplicaId, Restored, RoleKind, Settings, SnapshotMeta,
@@ -44,7 +44,7 @@ struct Node {
 struct Group {
     now: u64,
     rng: Rng,
-    canary: Option<Canary>,
+    mutant: Option<Mutant>,
     nodes: Vec<Node>,
     under_way: Vec<(Header, Message)>,
     commands: u64,
@@ -55,11 +55,11 @@ struct Group {
 ///
 /// # Errors
 /// The first invariant that is violated.
-pub fn run(seed: u64, canary: Option<Canary>) -> Result<(), Violation> {
+pub fn run(seed: u64, mutant: Option<Mutant>) -> Result<(), Violation> {
     let mut rng = Rng::new(seed, 8);
     let voters = if rng.coin() { 3 } else { 5 };
     let majority = voters / 2 + 1 + rng.index(voters / 2);
-    let mut group = Group::new(voters, rng, canary)?;
+    let mut group = Group::new(voters, rng, mutant)?;
     group.work()?;
     let older: Vec<Disk> = group.nodes.iter().map(|node| node.disk.clone()).collect();
     group.work()?;
@@ -103,14 +103,14 @@ impl Disk {
 }
 
 impl Group {
-    fn new(voters: usize, rng: Rng, canary: Option<Canary>) -> Result<Self, Violation> {
+    fn new(voters: usize, rng: Rng, mutant: Option<Mutant>) -> Result<Self, Violation> {
         let ids: Vec<NodeId> = (1..=voters as u64).map(NodeId).collect();
         let (hard, first) = bootstrap(Configuration::bootstrap(ids.iter().map(|id| (*id, disk_of(*id)))));
         let (base, entries) = (SnapshotMeta::empty(), vec![first]);
         let disk = Disk { hard, base, entries, applied: Vec::new(), boots: 0 };
         let node = |id| Node { id, disk: disk.clone(), boot: Boot::default(), core: None };
         let nodes = ids.into_iter().map(node).collect();
-        let mut group = Self { now: 0, rng, canary, nodes, under_way: Vec::new(), commands: 0, starts: 0 };
+        let mut group = Self { now: 0, rng, mutant, nodes, under_way: Vec::new(), commands: 0, starts: 0 };
         (0..voters).try_for_each(|place| group.start(place))?;
         Ok(group)
     }
@@ -136,7 +136,7 @@ impl Group {
         let core = restored.and_then(|restored| Raft::restore(now, seed, identity, settings, restored));
         let mut core = core.map_err(|error| Violation::new("a disk can be read", error.to_string()))?;
         core.remember_terms(node.disk.applied.iter().map(Entry::position));
-        self.canary.into_iter().for_each(|canary| core.plant(canary));
+        self.mutant.into_iter().for_each(|mutant| core.plant(mutant));
         node.core = Some(core);
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft::canary::Canary;
+use raft::mutant::Mutant;
 use raft::{ClusterId, Configuration, DiskId, NodeId, RangeId, RoleKind, Status, Time, bootstrap};
 
 use super::client::Client;
@@ -28,7 +28,7 @@ const MOST_EVENTS: u64 = 3_000_000;
 #[derive(Debug)]
 pub struct World {
     pub(crate) plan: Plan,
-    pub(crate) canary: Option<Canary>,
+    pub(crate) mutant: Option<Mutant>,
     pub(crate) now: u64,
     pub(crate) queue: Queue<Event>,
     pub(crate) trace: Trace,
@@ -57,7 +57,7 @@ impl World {
     ///
     /// # Errors
     /// An invariant that is violated right at the start.
-    pub fn new(plan: Plan, seed: u64, canary: Option<Canary>, trace: Trace) -> Result<World, Violation> {
+    pub fn new(plan: Plan, seed: u64, mutant: Option<Mutant>, trace: Trace) -> Result<World, Violation> {
         let mut rng = Streams::new(seed);
         let hosts = (0..plan.hosts)
             .map(|_| {
@@ -86,7 +86,7 @@ impl World {
             events: 0,
             done: false,
             plan,
-            canary,
+            mutant,
             trace,
             rng,
             hosts,

@@ -11,7 +11,7 @@ use super::fault::Fault;
 /// A kind of simulation.
 pub trait Simulation: 'static {
     /// The bugs that can be planted.
-    type Canary: Copy + PartialEq + Debug + Send + Sync + 'static;
+    type Mutant: Copy + PartialEq + Debug + Send + Sync + 'static;
 
     /// What stands between `cargo run -p` and the name of a command.
     const COMMAND: &str;
@@ -21,10 +21,10 @@ pub trait Simulation: 'static {
     const MOST_SEEDS: u64;
 
     /// Returns all bugs that can be planted, with their names on the command line.
-    fn canaries() -> Vec<(&'static str, Self::Canary)>;
+    fn mutants() -> Vec<(&'static str, Self::Mutant)>;
 
     /// Returns whether a seed is of the kind that is searched for this bug.
-    fn is_hunted_in(_canary: Self::Canary, _seed: u64) -> bool {
+    fn is_hunted_in(_mutant: Self::Mutant, _seed: u64) -> bool {
         true
     }
 
@@ -41,7 +41,7 @@ pub struct Job<S: Simulation + ?Sized> {
     /// The seed that everything is drawn from.
     pub seed: u64,
     /// The bug to plant, if any.
-    pub canary: Option<S::Canary>,
+    pub mutant: Option<S::Mutant>,
     /// If set, only these faults of the schedule are injected, by number.
     pub only: Option<Vec<usize>>,
     /// Whether to keep the trace as text.
@@ -50,8 +50,8 @@ pub struct Job<S: Simulation + ?Sized> {
 
 impl<S: Simulation + ?Sized> Clone for Job<S> {
     fn clone(&self) -> Self {
-        let Self { seed, canary, only, keep_text } = self;
-        Self { seed: *seed, canary: *canary, only: only.clone(), keep_text: *keep_text }
+        let Self { seed, mutant, only, keep_text } = self;
+        Self { seed: *seed, mutant: *mutant, only: only.clone(), keep_text: *keep_text }
     }
 }
 
@@ -59,7 +59,7 @@ impl<S: Simulation + ?Sized> Job<S> {
     /// Returns the job that runs `seed` with all of its faults.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        Self { seed, canary: None, only: None, keep_text: false }
+        Self { seed, mutant: None, only: None, keep_text: false }
     }
 
     /// Returns the faults to inject.

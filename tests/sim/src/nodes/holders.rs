@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::canary::Canary;
 use store::command::effects::Body;
 use store::command::request::{
     Condition, LeaseId, Operation, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
+use store::mutant::Mutant;
 use store::types::{Timestamp, Ttl};
 
 use super::check::ensure;
@@ -40,7 +40,7 @@ pub struct Holders {
     values: u64,
     are_stopped: bool,
     /// A bug of the clients.
-    pub canary: Option<Canary>,
+    pub mutant: Option<Mutant>,
 }
 
 #[derive(Debug, Default)]
@@ -148,7 +148,7 @@ impl World {
                 Request::KeepAlive(lease)
             }
             50..55 if !holder.is_negligent => write(fence, vec![Operation::Delete { key: lease.key }]),
-            _ if holders.canary == Some(Canary::WritesUnfenced) => write(Vec::new(), vec![put]),
+            _ if holders.mutant == Some(Mutant::WritesUnfenced) => write(Vec::new(), vec![put]),
             _ => write(fence, vec![put]),
         }
     }
@@ -169,7 +169,7 @@ impl World {
         else {
             return Ok(false);
         };
-        let from = if self.holders.canary == Some(Canary::CountsFromAnswer) { self.now } else { invoked_at };
+        let from = if self.holders.mutant == Some(Mutant::CountsFromAnswer) { self.now } else { invoked_at };
         let until =
             from + at_least(Duration::from_millis(self.plan.settings.limits.shortest_ttl_millis.into()));
         match (&request, lease, answer) {

@@ -70,7 +70,7 @@ mod workers;
 mod workload;
 pub mod world;
 
-use store::canary::{Canary, Planted};
+use store::mutant::{Mutant, Planted};
 
 use crate::kit::Trace;
 use crate::kit::fault::Fault;
@@ -80,70 +80,70 @@ use plan::Plan;
 use world::World;
 
 /// Bugs that only show with exact timing, or do no harm that a client could prove. The store's own tests plant them.
-const IN_SCENARIOS: &[Canary] = &[
-    Canary::DelayedOvertaken,
-    Canary::CongestedTakesCommands,
-    Canary::CongestedRefusesOldTerms,
-    Canary::CongestedKeepsReads,
-    Canary::CongestedTakesLocks,
-    Canary::OverrunTakesEtcd,
-    Canary::WritesOutrunFlushes,
-    Canary::WaitsForFlushesForever,
-    Canary::WritesOutrunLog,
-    Canary::AwaitsSyncOfNothing,
-    Canary::BurstGathersAtOracle,
-    Canary::BurstGathersWhileParked,
-    Canary::BurstGathersOnRelease,
-    Canary::ReadsHoldUpWrites,
-    Canary::WaitsForSyncsForever,
-    Canary::BacklogIgnored,
-    Canary::BusyDiskSeemsStalled,
-    Canary::BlockedPartUnreported,
-    Canary::ClaimNotExtended,
-    Canary::PauseUnbounded,
-    Canary::DropsBeforeMergeFlushed,
-    Canary::DropsBelowLock,
-    Canary::ClosesUnconfirmed,
-    Canary::ChangesBelowThreshold,
-    Canary::KeepAliveShed,
-    Canary::RefusalNotCounted,
-    Canary::NoGrace,
-    Canary::ExpiryJudgedEarly,
-    Canary::AliveAfterExpiry,
-    Canary::TimersSurviveSnapshot,
-    Canary::ElectionRenews,
-    Canary::RestartRenews,
-    Canary::TimersAskedBeforeCatchUp,
-    Canary::TakesOutdatedTimer,
-    Canary::LeaderTakesTimer,
-    Canary::ExpiryIgnoresLocks,
-    Canary::BookmarksFillDisks,
-    Canary::OverdraftUnlimited,
-    Canary::OverdraftIgnoresLoss,
-    Canary::PartCannotFreeSpace,
-    Canary::SpreadIgnoresRule,
-    Canary::ReturnsAtOnce,
-    Canary::OldGrantUsed,
-    Canary::GetWaitsForOldest,
-    Canary::SpareBeforeOffice,
-    Canary::SpareStays,
-    Canary::LocalBeyondRule,
-    Canary::SpareMissesSession,
-    Canary::WatchStartsOpen,
-    Canary::GapsSurviveSnapshot,
-    Canary::GapsSurviveMerge,
-    Canary::ViewDuringInstall,
-    Canary::PreviousFromLaterView,
-    Canary::LeaseTooLarge,
-    Canary::WatchWithoutLeader,
-    Canary::ExpiryIgnoresRenewal,
-    Canary::CancelsFutureWatch,
-    Canary::CatchesUpByLease,
-    Canary::EtcdReplyByLease,
+const IN_SCENARIOS: &[Mutant] = &[
+    Mutant::DelayedOvertaken,
+    Mutant::CongestedTakesCommands,
+    Mutant::CongestedRefusesOldTerms,
+    Mutant::CongestedKeepsReads,
+    Mutant::CongestedTakesLocks,
+    Mutant::OverrunTakesEtcd,
+    Mutant::WritesOutrunFlushes,
+    Mutant::WaitsForFlushesForever,
+    Mutant::WritesOutrunLog,
+    Mutant::AwaitsSyncOfNothing,
+    Mutant::BurstGathersAtOracle,
+    Mutant::BurstGathersWhileParked,
+    Mutant::BurstGathersOnRelease,
+    Mutant::ReadsHoldUpWrites,
+    Mutant::WaitsForSyncsForever,
+    Mutant::BacklogIgnored,
+    Mutant::BusyDiskSeemsStalled,
+    Mutant::BlockedPartUnreported,
+    Mutant::ClaimNotExtended,
+    Mutant::PauseUnbounded,
+    Mutant::DropsBeforeMergeFlushed,
+    Mutant::DropsBelowLock,
+    Mutant::ClosesUnconfirmed,
+    Mutant::ChangesBelowThreshold,
+    Mutant::KeepAliveShed,
+    Mutant::RefusalNotCounted,
+    Mutant::NoGrace,
+    Mutant::ExpiryJudgedEarly,
+    Mutant::AliveAfterExpiry,
+    Mutant::TimersSurviveSnapshot,
+    Mutant::ElectionRenews,
+    Mutant::RestartRenews,
+    Mutant::TimersAskedBeforeCatchUp,
+    Mutant::TakesOutdatedTimer,
+    Mutant::LeaderTakesTimer,
+    Mutant::ExpiryIgnoresLocks,
+    Mutant::BookmarksFillDisks,
+    Mutant::OverdraftUnlimited,
+    Mutant::OverdraftIgnoresLoss,
+    Mutant::PartCannotFreeSpace,
+    Mutant::SpreadIgnoresRule,
+    Mutant::ReturnsAtOnce,
+    Mutant::OldGrantUsed,
+    Mutant::GetWaitsForOldest,
+    Mutant::SpareBeforeOffice,
+    Mutant::SpareStays,
+    Mutant::LocalBeyondRule,
+    Mutant::SpareMissesSession,
+    Mutant::WatchStartsOpen,
+    Mutant::GapsSurviveSnapshot,
+    Mutant::GapsSurviveMerge,
+    Mutant::ViewDuringInstall,
+    Mutant::PreviousFromLaterView,
+    Mutant::LeaseTooLarge,
+    Mutant::WatchWithoutLeader,
+    Mutant::ExpiryIgnoresRenewal,
+    Mutant::CancelsFutureWatch,
+    Mutant::CatchesUpByLease,
+    Mutant::EtcdReplyByLease,
 ];
 
-fn is_of_etcd(canary: Canary) -> bool {
-    canary >= Canary::HeaderBehind
+fn is_of_etcd(mutant: Mutant) -> bool {
+    mutant >= Mutant::HeaderBehind
 }
 
 /// Whole nodes on simulated hosts.
@@ -151,43 +151,43 @@ fn is_of_etcd(canary: Canary) -> bool {
 pub struct Nodes;
 
 impl Simulation for Nodes {
-    type Canary = Canary;
+    type Mutant = Mutant;
 
     const COMMAND: &str = "sim -- store ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 20_000;
 
-    fn canaries() -> Vec<(&'static str, Canary)> {
-        Canary::ALL
+    fn mutants() -> Vec<(&'static str, Mutant)> {
+        Mutant::ALL
             .iter()
-            .filter(|canary| !IN_SCENARIOS.contains(canary))
-            .map(|canary| (canary.name(), *canary))
+            .filter(|mutant| !IN_SCENARIOS.contains(mutant))
+            .map(|mutant| (mutant.name(), *mutant))
             .collect()
     }
 
-    fn is_hunted_in(canary: Canary, seed: u64) -> bool {
+    fn is_hunted_in(mutant: Mutant, seed: u64) -> bool {
         // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
         // leases, of the barrier, of regions, and of the etcd keyspace.
-        if is_of_etcd(canary) {
+        if is_of_etcd(mutant) {
             return Plan::has_etcd(seed);
         }
-        if canary as usize >= Canary::GrantServesLater as usize {
+        if mutant as usize >= Mutant::GrantServesLater as usize {
             return Plan::has_regions(seed)
-                && (canary != Canary::StepTakesSpare || Plan::has_transactions(seed));
+                && (mutant != Mutant::StepTakesSpare || Plan::has_transactions(seed));
         }
-        if canary as usize >= Canary::DecidesWithoutBarrier as usize {
+        if mutant as usize >= Mutant::DecidesWithoutBarrier as usize {
             return Plan::has_barrier(seed) && Plan::splits(seed);
         }
-        if canary as usize >= Canary::ClosesUnconfirmed as usize {
+        if mutant as usize >= Mutant::ClosesUnconfirmed as usize {
             return Plan::has_watches(seed)
                 && Plan::splits(seed)
-                && (canary != Canary::FloorSurvivesMerge || Plan::moves(seed));
+                && (mutant != Mutant::FloorSurvivesMerge || Plan::moves(seed));
         }
-        if canary as usize >= Canary::RemovedByOldDescription as usize {
+        if mutant as usize >= Mutant::RemovedByOldDescription as usize {
             return Plan::moves(seed);
         }
-        Plan::splits(seed) == (canary as usize >= Canary::OracleUnconfirmed as usize)
-            && Plan::has_transactions(seed) == (canary as usize >= Canary::ChangeMissedInFlight as usize)
+        Plan::splits(seed) == (mutant as usize >= Mutant::OracleUnconfirmed as usize)
+            && Plan::has_transactions(seed) == (mutant as usize >= Mutant::ChangeMissedInFlight as usize)
     }
 
     fn faults(seed: u64) -> Vec<Fault> {
@@ -195,16 +195,16 @@ impl Simulation for Nodes {
     }
 
     fn run(job: &Job<Self>) -> Report {
-        let _planted = Planted::new(job.canary);
+        let _planted = Planted::new(job.mutant);
         let mut report = Report::default();
         let mut plan = Plan { faults: job.faults(), ..Plan::draw(job.seed) };
         // Its clients would only slow down the hunt for other bugs.
-        if Plan::has_etcd(job.seed) && job.canary.is_none_or(is_of_etcd) {
+        if Plan::has_etcd(job.seed) && job.mutant.is_none_or(is_of_etcd) {
             plan.add_etcd(job.seed);
         }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {
-                world.holders.canary = job.canary;
+                world.holders.mutant = job.mutant;
                 report.violation = guarded(|| world.start().and_then(|()| world.run())).err();
                 world.report(&mut report);
             }

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
-use store::canary;
 use store::command::effects::{Body, Effects, decode};
 use store::command::transaction::Lock;
+use store::mutant;
 use store::range::{Descriptor, RangeKind, RangeState, apply, state_hash};
 use store::replica::Settings;
 use store::storage::engine::Engine;
@@ -233,7 +233,7 @@ impl Monitor {
         }
         match &entry.payload {
             Payload::Command(bytes) => {
-                let effects = canary::without(|| decode(bytes));
+                let effects = mutant::without(|| decode(bytes));
                 let effects = effects.map_err(|error| broken("applied commands can be decoded", error))?;
                 reference.command(now, &effects)?;
                 self.rules.command_of(range, now, &effects)?;
@@ -262,7 +262,7 @@ impl Monitor {
             }
             Payload::Noop => {}
         }
-        canary::without(|| self.follow(host, range, entry))
+        mutant::without(|| self.follow(host, range, entry))
     }
 
     /// Applies an entry to the reference of its range.
@@ -343,7 +343,7 @@ impl Monitor {
             Some(hash) => *hash,
             None => {
                 let view = &reference.views[(index.0 - reference.created_at.index.0) as usize];
-                let hash = canary::without(|| state_hash(view, range));
+                let hash = mutant::without(|| state_hash(view, range));
                 hash.map_err(|error| broken("the model can be read", error))?
             }
         };

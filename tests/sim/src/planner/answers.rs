@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use planner::{
+use operator_plan::{
     Answer, ClusterId, DiskId, LeaderView, Look, MemberObjects, MemberView, NodeId, Observed, Position,
     Report, ReportedState, Role, Site,
 };
@@ -109,7 +109,7 @@ impl World {
     pub(super) fn observed(&self, run: &Run, look: &Look, cluster: &Cluster) -> Observed {
         let mut objects: BTreeMap<NodeId, MemberObjects> = BTreeMap::new();
         for (node, claim) in run.claims.iter() {
-            objects.entry(*node).or_default().claim = Some(planner::Claim {
+            objects.entry(*node).or_default().claim = Some(operator_plan::Claim {
                 uid: uid(claim.uid),
                 cluster_id: claim.object.cluster_id.clone(),
                 region: claim.object.region.clone(),
@@ -117,14 +117,14 @@ impl World {
                 deleting: false,
                 lost: run.lost.contains(node),
                 volume: claim.object.volume,
-                size: planner::VolumeSize::Enough,
+                size: operator_plan::VolumeSize::Enough,
                 not_grown: None,
                 unused: claim.object.unused,
                 about: String::new(),
             });
         }
         for (node, set) in run.sets.iter() {
-            objects.entry(*node).or_default().set = Some(planner::Set {
+            objects.entry(*node).or_default().set = Some(operator_plan::Set {
                 uid: uid(set.uid),
                 replicas: set.object.replicas,
                 template: set.object.template.clone(),
@@ -138,7 +138,7 @@ impl World {
             let stuck = pod.object.stuck(run.claims.get(node).map(|claim| &claim.object));
             objects.entry(*node).or_default().site = pod.object.started.then(|| self.site(*node));
             objects.entry(*node).or_default().machine_region.clone_from(&pod.object.region);
-            objects.entry(*node).or_default().pod = Some(planner::Pod {
+            objects.entry(*node).or_default().pod = Some(operator_plan::Pod {
                 uid: uid(pod.uid),
                 ready: pod.object.ready,
                 template: pod.object.template.clone(),
@@ -151,9 +151,9 @@ impl World {
     }
 }
 
-fn ranges(status: &NodeStatus) -> Option<planner::Ranges> {
+fn ranges(status: &NodeStatus) -> Option<operator_plan::Ranges> {
     let counts = &status.ranges;
-    counts.is_split.then_some(planner::Ranges {
+    counts.is_split.then_some(operator_plan::Ranges {
         total: counts.total as u64,
         leaderless: counts.leaderless as u64,
         behind: counts.behind as u64,
@@ -161,14 +161,14 @@ fn ranges(status: &NodeStatus) -> Option<planner::Ranges> {
     })
 }
 
-fn layout(layout: &Layout) -> planner::Layout {
+fn layout(layout: &Layout) -> operator_plan::Layout {
     let marked =
         |mark| layout.drains.iter().filter(|(_, drain)| **drain == mark).map(|(id, _)| node(*id)).collect();
     let sites = layout
         .sites
         .iter()
         .map(|(id, site)| (node(*id), Site { zone: site.zone.clone(), host: site.host.clone() }));
-    planner::Layout {
+    operator_plan::Layout {
         replication: layout.replication,
         merges: layout.merges,
         split_keys: layout.split_keys.iter().map(|key| key.to_vec()).collect(),
@@ -178,9 +178,9 @@ fn layout(layout: &Layout) -> planner::Layout {
     }
 }
 
-fn placement(placement: &PlacementStatus) -> planner::Placement {
+fn placement(placement: &PlacementStatus) -> operator_plan::Placement {
     let PlacementStatus { replication, plan, nodes, .. } = placement;
-    planner::Placement {
+    operator_plan::Placement {
         replication: *replication as u32,
         short_of_copies: plan.short_of_copies as u64,
         unavailable: plan.unavailable as u64,
@@ -190,8 +190,8 @@ fn placement(placement: &PlacementStatus) -> planner::Placement {
     }
 }
 
-fn tolerance(tolerance: &Tolerance) -> planner::Tolerance {
-    planner::Tolerance {
+fn tolerance(tolerance: &Tolerance) -> operator_plan::Tolerance {
+    operator_plan::Tolerance {
         needed: tolerance.needed.keys().copied().map(node).collect(),
         needed_zones: tolerance.needed_zones.iter().cloned().collect(),
     }

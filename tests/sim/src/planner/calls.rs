@@ -1,6 +1,6 @@
 //! The calls of operators: writes to the API server, and requests to nodes.
 
-use planner::{Action, Change, Failure, NodeId, Position, Uid, Volume};
+use operator_plan::{Action, Change, Failure, NodeId, Position, Uid, Volume};
 use raft::{ChangeError, LogIndex, LogPosition, Term, TransferError};
 use store::command::layout::{LayoutChange, Site};
 use store::command::request::{Request, Token};
@@ -28,7 +28,7 @@ fn id(node: NodeId) -> raft::NodeId {
     raft::NodeId(node.0)
 }
 
-fn disk(id: &planner::DiskId) -> raft::DiskId {
+fn disk(id: &operator_plan::DiskId) -> raft::DiskId {
     raft::DiskId(u128::from_str_radix(&id.0, 16).unwrap_or_default())
 }
 
@@ -415,7 +415,7 @@ fn request_of(action: &Action) -> Option<(Callee, AdminRequest)> {
 
 /// Returns the change of the layout that an action asks for, if any.
 fn layout_change_of(action: &Action) -> Option<LayoutChange> {
-    let site = |(node, planner::Site { zone, host })| (id(node), Site { zone, host });
+    let site = |(node, operator_plan::Site { zone, host })| (id(node), Site { zone, host });
     match action.clone() {
         Action::SetLayout(change) => Some(LayoutChange::Set {
             replication: change.replication.map(Some),

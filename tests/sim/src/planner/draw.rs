@@ -1,6 +1,6 @@
 //! What a seed draws in addition to the plan for whole nodes.
 
-use planner::{Retention, Spec};
+use operator_plan::{Retention, Spec};
 
 use super::objects::template;
 use super::regions::{self, RegionEvent};
@@ -82,7 +82,7 @@ impl Draw {
                 retained_volumes: None,
                 replace_after_millis: None,
                 template: template(0, false),
-                founding: planner::FoundingSpec::default(),
+                founding: operator_plan::FoundingSpec::default(),
             },
             zones: of_layout.range(1, 3),
             regions: regions::draw(seed, &plan),

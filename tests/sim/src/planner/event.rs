@@ -1,6 +1,6 @@
 //! The events of the simulation around the nodes.
 
-use planner::{Failure, NodeId, Template};
+use operator_plan::{Failure, NodeId, Template};
 use store::command::layout::LayoutChange;
 use store::store::AdminRequest;
 

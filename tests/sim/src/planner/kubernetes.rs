@@ -1,6 +1,6 @@
 //! The model of Kubernetes: the StatefulSet controller, the kubelets and the storage.
 
-use planner::{NodeId, Volume};
+use operator_plan::{NodeId, Volume};
 use raft::RoleKind;
 
 use super::coverage::Mark;

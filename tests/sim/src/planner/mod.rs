@@ -12,16 +12,16 @@
 //!   operator    processes that hold a lease, run the passes of the planner, and crash
 //!   answers     what operators observe; calls: their requests to the API server and to nodes
 //!   rules       invariants, and the state that every cluster has to reach at the end
-//!   canary      the planted bugs that this simulation has to find
+//!   mutant      the planted bugs that this simulation has to find
 //! ```
 
 mod answers;
 mod calls;
-mod canary;
 mod coverage;
 mod draw;
 mod event;
 mod kubernetes;
+mod mutant;
 mod objects;
 mod operator;
 mod regions;
@@ -29,7 +29,7 @@ mod rules;
 mod user;
 mod world;
 
-use planner::canary::{Canary, Planted};
+use operator_plan::mutant::{Mutant, Planted};
 
 use crate::kit::Trace;
 use crate::kit::fault::Fault;
@@ -43,14 +43,14 @@ use world::World;
 pub struct Clusters;
 
 impl Simulation for Clusters {
-    type Canary = Canary;
+    type Mutant = Mutant;
 
     const COMMAND: &str = "sim -- plan ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 2_000;
 
-    fn canaries() -> Vec<(&'static str, Canary)> {
-        canary::ALL.iter().map(|canary| (canary.name(), *canary)).collect()
+    fn mutants() -> Vec<(&'static str, Mutant)> {
+        mutant::ALL.iter().map(|mutant| (mutant.name(), *mutant)).collect()
     }
 
     fn faults(seed: u64) -> Vec<Fault> {
@@ -58,7 +58,7 @@ impl Simulation for Clusters {
     }
 
     fn run(job: &Job<Self>) -> Report {
-        let _planted = Planted::new(job.canary);
+        let _planted = Planted::new(job.mutant);
         let mut report = Report::default();
         let mut draw = Draw::of(job.seed);
         draw.nodes.faults = job.faults();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use planner::{ClusterId, Condition, NodeId, Recorded, Spec, Template, Volume};
+use operator_plan::{ClusterId, Condition, NodeId, Recorded, Spec, Template, Volume};
 
 /// Maximum number of states kept for each list.
 const KEPT: usize = 40;

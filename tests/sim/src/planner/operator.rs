@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use planner::{
+use operator_plan::{
     Answer, Candidate, Claiming, Doubt, Failure, Lease, Look, Memory, News, NodeId, Observed, Pass, Resize,
     Uid, Version,
 };
@@ -310,7 +310,7 @@ impl World {
         // The address of a deleted pod may belong to another pod by now.
         let other = self.rng.index(pods.len().max(1));
         let found = if is_there { Some(node) } else { pods.keys().nth(other).copied() }?;
-        let is_own = planner::is_from(&format!("m{found}"), &format!("m{node}"));
+        let is_own = operator_plan::is_from(&format!("m{found}"), &format!("m{node}"));
         self.answer(found).filter(|_| is_own && !is_lost)
     }
 
@@ -359,19 +359,19 @@ impl World {
             return;
         };
         match pass.next(memory, now) {
-            planner::Step::Read => self.read_again(at),
-            planner::Step::Confirm(doubts) => self.confirm(at, &doubts),
-            planner::Step::Maintain => self.maintain(at),
-            planner::Step::Record => self.record(at),
-            planner::Step::Act(action) => self.act(at, &action),
-            planner::Step::Yield(what) => {
+            operator_plan::Step::Read => self.read_again(at),
+            operator_plan::Step::Confirm(doubts) => self.confirm(at, &doubts),
+            operator_plan::Step::Maintain => self.maintain(at),
+            operator_plan::Step::Record => self.record(at),
+            operator_plan::Step::Act(action) => self.act(at, &action),
+            operator_plan::Step::Yield(what) => {
                 self.hit(Mark::Yielded);
                 let why = format!("somebody else keeps changing {what}");
                 let refused = Failure::Refused { why, is_deletion: false };
                 self.fail(at, refused, "somebody else keeps changing an object");
             }
-            planner::Step::Rest => self.rest(at),
-            planner::Step::End(due) => {
+            operator_plan::Step::Rest => self.rest(at),
+            operator_plan::Step::End(due) => {
                 self.operators[at].run = None;
                 self.schedule_pass(at, self.nanos(due));
             }

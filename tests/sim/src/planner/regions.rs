@@ -1,6 +1,6 @@
 //! Regions: what a seed draws for them, their loss, and what has to hold once the cluster is at rest.
 
-use planner::{Kind, NodeId, Rule, RuleReport, RuleState, Spec};
+use operator_plan::{Kind, NodeId, Rule, RuleReport, RuleState, Spec};
 use raft::Configuration;
 use store::command::layout;
 use store::store::{self as node, NodeStatus};
@@ -148,7 +148,7 @@ impl World {
 }
 
 /// Converts what a leader knows about regions.
-pub fn regions(status: &NodeStatus) -> Option<planner::Regions> {
+pub fn regions(status: &NodeStatus) -> Option<operator_plan::Regions> {
     let version = status.first.as_ref()?.cluster_version;
     let told = status.shown_layout().filter(|_| version >= ClusterVersion::REGIONS)?.regions;
     let rules = told.rules().iter().map(|(prefix, rule)| Rule {
@@ -166,7 +166,7 @@ pub fn regions(status: &NodeStatus) -> Option<planner::Regions> {
         },
         needed_regions: status.needed_regions.iter().cloned().collect(),
     });
-    Some(planner::Regions {
+    Some(operator_plan::Regions {
         members: told.members().iter().map(|(node, region)| (NodeId(node.0), region.clone())).collect(),
         rules: rules.collect(),
         reports: reports.collect(),
@@ -174,7 +174,7 @@ pub fn regions(status: &NodeStatus) -> Option<planner::Regions> {
 }
 
 /// Converts a change for the nodes.
-pub fn change(change: planner::RegionsChange) -> layout::RegionsChange {
+pub fn change(change: operator_plan::RegionsChange) -> layout::RegionsChange {
     let set = change.rules.into_iter().map(|Rule { prefix, regions, readers, local }| {
         (prefix.into(), Some(layout::Rule { places: layout::Places { regions, readers }, is_local: local }))
     });

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use planner::{Kind, NodeId, Spec, Truth, voters_of};
+use operator_plan::{Kind, NodeId, Spec, Truth, voters_of};
 use raft::{Configuration, DiskId, Payload, RoleKind};
 use store::store::{AdminRequest, NodeStatus};
 

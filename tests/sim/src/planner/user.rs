@@ -1,6 +1,6 @@
 //! Faults outside the nodes: changes by the user, and damage to objects, volumes and operators.
 
-use planner::{NodeId, Retention, Template};
+use operator_plan::{NodeId, Retention, Template};
 
 use super::coverage::Mark;
 use super::event::Event;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use planner::{Failure, Lease, NodeId};
+use operator_plan::{Failure, Lease, NodeId};
 
 use super::coverage::{Coverage, Mark};
 use super::draw::Draw;
@@ -229,7 +229,7 @@ impl World {
     }
 
     /// Changes the spec like a user.
-    pub(super) fn edit_spec(&mut self, change: impl FnOnce(&mut planner::Spec)) {
+    pub(super) fn edit_spec(&mut self, change: impl FnOnce(&mut operator_plan::Spec)) {
         self.clusters.edit(CLUSTER, |cluster| {
             cluster.spec.generation += 1;
             change(&mut cluster.spec);

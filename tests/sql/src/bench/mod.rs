@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 
-use client::{Client, Scan};
+use kvcluster::{Client, Scan};
 use sql_catalog::keys;
 use testing::{Cluster, Options, wait_within};
 

@@ -6,22 +6,22 @@ use std::fmt::{self, Display, Formatter};
 #[derive(Clone, Copy, Debug)]
 pub enum Bug {
     /// One of transactions.
-    Txn(sql_txn::canary::Canary),
+    Txn(sql_txn::mutant::Mutant),
     /// One of the executor.
-    Exec(sql_exec::canary::Canary),
+    Exec(sql_exec::mutant::Mutant),
     /// One of schema changes.
-    Schema(sql_schema::canary::Canary),
+    Schema(sql_schema::mutant::Mutant),
     /// One of sessions.
-    Session(sql_session::canary::Canary),
+    Session(sql_session::mutant::Mutant),
 }
 
 impl Bug {
     /// Returns all known bugs.
     pub fn all() -> impl Iterator<Item = Self> {
-        (sql_txn::canary::Canary::ALL.iter().copied().map(Self::Txn))
-            .chain(sql_exec::canary::Canary::ALL.iter().copied().map(Self::Exec))
-            .chain(sql_schema::canary::Canary::ALL.iter().copied().map(Self::Schema))
-            .chain(sql_session::canary::Canary::ALL.iter().copied().map(Self::Session))
+        (sql_txn::mutant::Mutant::ALL.iter().copied().map(Self::Txn))
+            .chain(sql_exec::mutant::Mutant::ALL.iter().copied().map(Self::Exec))
+            .chain(sql_schema::mutant::Mutant::ALL.iter().copied().map(Self::Schema))
+            .chain(sql_session::mutant::Mutant::ALL.iter().copied().map(Self::Session))
     }
 
     /// Returns the bug with this name.
@@ -33,10 +33,10 @@ impl Bug {
     /// Plants it in this thread until the result is dropped.
     pub(super) fn plant(self) -> Box<dyn fmt::Debug> {
         match self {
-            Self::Txn(canary) => Box::new(sql_txn::canary::Planted::new(Some(canary))),
-            Self::Exec(canary) => Box::new(sql_exec::canary::Planted::new(Some(canary))),
-            Self::Schema(canary) => Box::new(sql_schema::canary::Planted::new(Some(canary))),
-            Self::Session(canary) => Box::new(sql_session::canary::Planted::new(Some(canary))),
+            Self::Txn(mutant) => Box::new(sql_txn::mutant::Planted::new(Some(mutant))),
+            Self::Exec(mutant) => Box::new(sql_exec::mutant::Planted::new(Some(mutant))),
+            Self::Schema(mutant) => Box::new(sql_schema::mutant::Planted::new(Some(mutant))),
+            Self::Session(mutant) => Box::new(sql_session::mutant::Planted::new(Some(mutant))),
         }
     }
 }
@@ -44,10 +44,10 @@ impl Bug {
 impl Display for Bug {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Txn(canary) => canary.name(),
-            Self::Exec(canary) => canary.name(),
-            Self::Schema(canary) => canary.name(),
-            Self::Session(canary) => canary.name(),
+            Self::Txn(mutant) => mutant.name(),
+            Self::Exec(mutant) => mutant.name(),
+            Self::Schema(mutant) => mutant.name(),
+            Self::Session(mutant) => mutant.name(),
         })
     }
 }

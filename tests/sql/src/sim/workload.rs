@@ -3,9 +3,9 @@
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use sql_exec::canary::Canary as Exec;
-use sql_schema::canary::Canary as Schema;
-use sql_txn::canary::Canary as Txn;
+use sql_exec::mutant::Mutant as Exec;
+use sql_schema::mutant::Mutant as Schema;
+use sql_txn::mutant::Mutant as Txn;
 
 use super::Bug;
 

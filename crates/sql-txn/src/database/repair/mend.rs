@@ -7,9 +7,9 @@ use sql_catalog::{Catalog, Enum, Object, Table, keys};
 use sql_types::{Budget, Label, Oid, Result, SqlState};
 
 use super::{Margin, Survey, TRIES};
-use crate::canary::{Canary, planted};
 use crate::database::counters::{IDS, ROW_IDS};
 use crate::database::{Database, Series, encode_number, number_in};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Span, Write, conflict};
 
 /// The memory for one transaction that changes descriptors, in bytes.
@@ -18,7 +18,7 @@ const MEMORY: usize = 64 << 20;
 impl Database {
     /// Moves all counters past the survey's values, and then by a margin if there is one.
     pub(super) async fn mend(&self, survey: &Survey, margin: Option<Margin>) -> Result<()> {
-        let margin = margin.filter(|_| !planted(Canary::RepairHasNoMargin));
+        let margin = margin.filter(|_| !planted(Mutant::RepairHasNoMargin));
         self.raise(keys::IDS.into(), IDS, survey.highest_id, &[], margin).await?;
         self.raise(keys::ROW_IDS.into(), ROW_IDS, survey.highest_row_id, &[], margin).await?;
         let mut descriptors = Vec::new();

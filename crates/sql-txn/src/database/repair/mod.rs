@@ -25,7 +25,7 @@ use sql_catalog::keys;
 use sql_types::Result;
 
 use super::{Database, encode_number};
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::{Condition, Span, Write, conflict};
 use margin::Margin;
 pub use report::Findings;
@@ -68,10 +68,10 @@ impl Database {
             let ended = store.get(keys::REPAIRED.into(), Some(begun.moment.timestamp)).await?.value;
             let record = begun.value.as_ref().and_then(|value| value.split_first()).zip(begun.written);
             let own = record
-                .filter(|((_, id), _)| *id == cluster.as_bytes() || planted(Canary::NewClusterIsNotNoticed));
+                .filter(|((_, id), _)| *id == cluster.as_bytes() || planted(Mutant::NewClusterIsNotNoticed));
             let (condition, changes) = match (own, ended) {
                 (Some((_, began)), Some(ended))
-                    if ended == encode_number(began.cast_signed()) || planted(Canary::ImportIsNotNoticed) =>
+                    if ended == encode_number(began.cast_signed()) || planted(Mutant::ImportIsNotNoticed) =>
                 {
                     return Ok(());
                 }
@@ -102,7 +102,7 @@ impl Database {
             self.catalogs().raise_barrier(catalog.version().saturating_add(LOST_VERSIONS)).await?;
         }
         let mut survey = Survey::new(self, catalog, None);
-        if !planted(Canary::RepairIgnoresRows) {
+        if !planted(Mutant::RepairIgnoresRows) {
             survey.read_keys().await?;
             survey.read_tables(None, false).await?;
         }

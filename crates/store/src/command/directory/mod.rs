@@ -18,7 +18,7 @@ use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use raft::{NodeId, RangeId, ReplicaId};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::types::{Bounds, LOWEST_KEY, Place};
 
 /// The descriptions of all user ranges. Copies share their memory, so other threads can have one at no cost.
@@ -96,14 +96,14 @@ impl Directory {
     pub(crate) fn has_removed(&self, range: RangeId, node: NodeId, replica: ReplicaId) -> bool {
         self.get(range).is_some_and(|of| {
             of.seat(node).is_none_or(|seat| seat.replica != replica)
-                && (replica < of.next_replica || planted(Canary::RemovedByOldDescription))
+                && (replica < of.next_replica || planted(Mutant::RemovedByOldDescription))
         })
     }
 
     /// Returns whether a description would change the directory.
     pub(crate) fn is_news(&self, new: &Description) -> bool {
-        let is_newer = |old: &Description| new.age() >= old.age() || planted(Canary::OldDescriptionWins);
-        (!self.is_merged(new.range) || planted(Canary::MergedRangeReturns))
+        let is_newer = |old: &Description| new.age() >= old.age() || planted(Mutant::OldDescriptionWins);
+        (!self.is_merged(new.range) || planted(Mutant::MergedRangeReturns))
             && self.get(new.range).is_none_or(|old| old != new && is_newer(old))
     }
 

@@ -11,7 +11,7 @@ use super::{
     Body, Ceiling, Change, ConditionFailed, Conflict, Effects, FORMAT, Fingerprint, MergeStep, Record,
     SessionUse, Split, Written, kind, step,
 };
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::types::codec::{Malformed, Reader};
 use crate::types::{ClusterVersion, Timestamp};
 
@@ -50,7 +50,7 @@ fn content(bytes: &[u8]) -> Result<&[u8], Damaged> {
         Some((content, crc))
             if !content.is_empty()
                 && (crc32fast::hash(content) == u32::from_le_bytes(*crc)
-                    || planted(Canary::ChecksumIgnored)) =>
+                    || planted(Mutant::ChecksumIgnored)) =>
         {
             Ok(content)
         }

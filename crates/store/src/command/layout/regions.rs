@@ -7,8 +7,8 @@ use bytes::Bytes;
 use raft::NodeId;
 
 use super::{Places, check_sizes, invalid, keys_within};
-use crate::canary::{Canary, planted};
 use crate::command::request::{Limits, RequestError};
+use crate::mutant::{Mutant, planted};
 use crate::types::{Bounds, LOWEST_KEY, prefix_end};
 
 const MAX_RULES: usize = 256;
@@ -96,7 +96,7 @@ impl Regions {
     /// Returns whether all of these keys lie under one rule that allows local writes.
     pub(crate) fn is_local(&self, keys: &Bounds) -> bool {
         self.rule_at(&keys.start).is_some_and(|(_, rule)| rule.is_local)
-            && (self.bounds_within(keys).is_empty() || planted(Canary::LocalBeyondRule))
+            && (self.bounds_within(keys).is_empty() || planted(Mutant::LocalBeyondRule))
     }
 
     /// Returns the bounds of rules at which a range with these keys has yet to be split.

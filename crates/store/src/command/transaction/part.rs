@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Failure, Keys};
-use crate::canary::{Canary, planted};
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
+use crate::mutant::{Mutant, planted};
 use crate::types::Bounds;
 
 /// The maximum number of conditions and operations in all parts of a write.
@@ -57,7 +57,7 @@ impl Part {
     /// Adds the condition or operation with this index among the accesses, limited to some of its keys.
     fn add(&mut self, whole: &Write, index: usize, Keys { start, end }: Keys) {
         self.write.claims_on_conflict = whole.claims_on_conflict;
-        self.write.frees_space = whole.frees_space && !planted(Canary::PartCannotFreeSpace);
+        self.write.frees_space = whole.frees_space && !planted(Mutant::PartCannotFreeSpace);
         if let Some(condition) = whole.conditions.get(index) {
             let test = match condition.test {
                 Test::Unchanged { since, .. } => Test::Unchanged { since, end },

@@ -11,12 +11,12 @@ use super::keyspace::Keyspace;
 use super::pending::Unapplied;
 use super::tables::Indexed;
 use super::{EtcdState, Failure, Lease, Pending, within};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{
     Answer, Command, Error, Grant, Import, KeyRange, KeyValue, MAX_FIRST_REVISION, NO_LEASE, REVISION_JUMP,
     Revision, Revisions, Update,
 };
 use crate::command::request::{Limits, Requester};
+use crate::mutant::{Mutant, planted};
 use crate::range::{GapView, Gaps, StateError};
 use crate::storage::engine::{Cursor, Engine, View};
 use crate::storage::key::etcd::attachments_span;
@@ -159,7 +159,7 @@ impl<E: Engine> Leader<'_, E> {
     /// Returns the keys of a lease.
     fn attached(&self, id: i64) -> Result<BTreeMap<Bytes, Indexed>, Failure> {
         let none = Unapplied::NONE;
-        let in_flight = if planted(Canary::RevokeMissesInFlight) { &none } else { &self.pending.changes };
+        let in_flight = if planted(Mutant::RevokeMissesInFlight) { &none } else { &self.pending.changes };
         let (view, at) = (self.engine.view(), self.revisions().current);
         let has_it = |put: &Indexed| put.metadata.lease == id;
         let mut attached = BTreeMap::new();

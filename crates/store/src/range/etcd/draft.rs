@@ -10,12 +10,12 @@ use super::select::asked_revision;
 use super::state::{Touched, reattach};
 use super::tables::Indexed;
 use super::{Failure, Lease, within};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{
     Change, Compare, Delete, Error, EventId, Metadata, NO_LEASE, Operation, OperationResult, Previous, Put,
     Relation, Revision, Revisions, Target, Txn, TxnResult, Update,
 };
 use crate::command::request::{Limits, Requester};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::View;
 
 /// A request in progress.
@@ -172,7 +172,7 @@ impl<'a, V: View> Draft<'a, V> {
 
     /// A lease could never end if one entry could not delete its keys.
     fn check_size_of_lease(&self, id: i64) -> Result<(), Error> {
-        let Some(Some(lease)) = self.touched.get(&id).filter(|_| !planted(Canary::LeaseTooLarge)) else {
+        let Some(Some(lease)) = self.touched.get(&id).filter(|_| !planted(Mutant::LeaseTooLarge)) else {
             return Ok(());
         };
         within("the number of keys on one lease", lease.keys, self.limits.etcd_keys)?;

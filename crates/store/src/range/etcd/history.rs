@@ -9,9 +9,9 @@ use bytes::Bytes;
 
 use super::Reader;
 use super::tables::{Index, Record, read_all, revisions_in};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{Change, EventId, KeyValue, Metadata, Revision};
 use crate::command::request::{self, Changes, ChangesPage, Content, Limits, RequestError};
+use crate::mutant::{Mutant, planted};
 use crate::range::{RangeError, ReadBudget, StateError};
 use crate::storage::engine::{Cursor, View};
 use crate::storage::key::etcd::{history, history_span};
@@ -102,7 +102,7 @@ pub(super) fn revision_at<V: View>(view: &V, timestamp: Timestamp) -> Result<Rev
 /// follower may apply it together with the changes before it.
 fn check_kept<V: View>(reader: &Reader<V>, after: Timestamp) -> Result<(), RequestError> {
     let revisions = reader.revisions();
-    let oldest = if planted(Canary::CancelsSyncedWatch) { revisions.compacted - 1 } else { 0 };
+    let oldest = if planted(Mutant::CancelsSyncedWatch) { revisions.compacted - 1 } else { 0 };
     let oldest = EventId::end_of(revisions.threshold.max(oldest)).packed();
     if after < oldest { Err(RequestError::TooOld { timestamp: after, oldest }) } else { Ok(()) }
 }
@@ -119,7 +119,7 @@ fn with_previous<V: View>(
         // A delete reports the key as it was before the revision, whatever has happened to it since.
         previous = Index(view.clone()).put_at(&change.key, id.revision - 1)?.map(|put| put.id);
     }
-    previous.take_if(|put| planted(Canary::PreviousFromLaterView) && Record::stored(view, *put).is_err());
+    previous.take_if(|put| planted(Mutant::PreviousFromLaterView) && Record::stored(view, *put).is_err());
     let before = previous.map(|put| Record::stored(view, put)).transpose()?;
     let mut value =
         Vec::with_capacity(stored.len() + before.as_ref().map_or(0, Bytes::len) + 2 * size_of::<u32>());
@@ -132,7 +132,7 @@ fn with_previous<V: View>(
 /// Returns the value of the event with this packed id.
 pub(crate) fn event_at<V: View>(reader: &Reader<V>, event: Timestamp) -> Result<Bytes, RangeError> {
     let (view, id) = (reader.view(), EventId::unpacked(event));
-    if !planted(Canary::PreviousFromLaterView) || view.get(&history(event))?.is_none() {
+    if !planted(Mutant::PreviousFromLaterView) || view.get(&history(event))?.is_none() {
         check_kept(reader, event.previous())?;
     }
     let stored = Record::stored(view, id)?;

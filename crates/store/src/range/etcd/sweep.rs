@@ -8,8 +8,8 @@ use std::ops::ControlFlow;
 
 use super::history::visit;
 use super::tables::{Record, index_key};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{EventId, Revision};
+use crate::mutant::{Mutant, planted};
 use crate::range::state::codec::{decode_timestamp, encode_timestamp};
 use crate::range::{StateError, effort};
 use crate::storage::engine::{Batch, View};
@@ -26,7 +26,7 @@ pub(crate) fn sweep<V: View>(
 ) -> Result<(Batch, bool), StateError> {
     let position = local(FIRST_RANGE, Local::EtcdSwept);
     let swept = view.get(&position)?.map(|stored| decode_timestamp(Local::EtcdSwept, &stored)).transpose()?;
-    let until = EventId::end_of(threshold + Revision::from(planted(Canary::SweepsCompactRevision))).packed();
+    let until = EventId::end_of(threshold + Revision::from(planted(Mutant::SweepsCompactRevision))).packed();
     let (mut batch, mut examined, mut last) = (Batch::default(), 0, None);
     let stop =
         visit(view, [swept.unwrap_or(Timestamp::ZERO), until], |id, Record { change, .. }, stored| {

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::{Evaluator, Lookup, RangeError};
-use crate::canary::{Canary, planted};
 use crate::command::request::limited::READ_KEYS;
 use crate::command::request::{Condition, Limits, RequestError, Test, Versioned, Write};
 use crate::command::transaction::{Failure, Found, Keys};
+use crate::mutant::{Mutant, planted};
 use crate::range::ReadBudget;
 use crate::range::read::{Changed, first_change, last_change};
 use crate::storage::engine::Engine;
@@ -32,7 +32,7 @@ impl<E: Engine> Evaluator<'_, E> {
         self.check_version(ClusterVersion::TRANSACTIONS)?;
         // Deletions below the threshold leave no trace.
         let (oldest, latest) = (self.state.gc_threshold(), clock.next(self.overlay.timestamp()));
-        if first < oldest && !planted(Canary::OldSnapshotCommits) {
+        if first < oldest && !planted(Mutant::OldSnapshotCommits) {
             return Err(RequestError::TooOld { timestamp: first, oldest });
         }
         if last >= latest {
@@ -105,7 +105,7 @@ impl<E: Engine> Evaluator<'_, E> {
         let is_candidate =
             |key: &Bytes| keys.contains(key) && applied.as_ref().is_none_or(|(first, _)| key <= first);
         let mut in_flight = self.overlay.keys(&keys.start, &[]).take_while(|(key, _)| is_candidate(key));
-        match in_flight.find(|(_, pending)| pending.version > since && !planted(Canary::ChangeMissedInFlight))
+        match in_flight.find(|(_, pending)| pending.version > since && !planted(Mutant::ChangeMissedInFlight))
         {
             Some((key, pending)) => {
                 lookup.saw(pending.index, pending.version);

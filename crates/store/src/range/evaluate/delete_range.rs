@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, within};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Change;
 use crate::command::request::Limits;
 use crate::command::request::limited::{DELETED, PASSED, REMOVAL_BYTES};
+use crate::mutant::{Mutant, planted};
 use crate::range::ReadBudget;
 use crate::range::read::{self, FoundRow, Left};
 use crate::storage::engine::Engine;
@@ -44,7 +44,7 @@ impl<E: Engine> Evaluator<'_, E> {
         budget: &mut ReadBudget,
     ) -> Result<(), RangeError> {
         let in_flight = self.overlay.keys(start, end);
-        let mut in_flight = in_flight.filter(|_| !planted(Canary::DeleteRangeMissesInFlight)).peekable();
+        let mut in_flight = in_flight.filter(|_| !planted(Mutant::DeleteRangeMissesInFlight)).peekable();
         let mut found = |key: &[u8]| {
             while let Some((key, pending)) = in_flight.next_if(|(pending, _)| pending[..] < *key) {
                 removal.take(pending.value.as_ref().map(|_| key.clone()))?;

@@ -1,10 +1,10 @@
 //! Turns the updates of the etcd keyspace into entries.
 
 use super::{Evaluator, Proposal, RangeError};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Error, Response, Revision, Update};
 use crate::command::request::Requester;
+use crate::mutant::{Mutant, planted};
 use crate::range::etcd::{Failure, Leader};
 use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, TimestampSource};
@@ -39,7 +39,7 @@ impl<E: Engine> Evaluator<'_, E> {
         };
         let mut revision = update.revisions.current;
         let update = Some(update).filter(|update| *update != leader.unchanged());
-        if update.is_none() && planted(Canary::HeaderBehind) {
+        if update.is_none() && planted(Mutant::HeaderBehind) {
             revision = self.state.etcd().revisions().current;
         }
         Ok((update, Ok(Response { revision, answer })))

@@ -37,10 +37,10 @@ use self::session::{Known, repeated};
 use super::overlay::Overlay;
 use super::state::RangeState;
 use super::{Gaps, RangeError, StateError};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Change, ConditionFailed, Conflict, Effects, Record, Written, encode};
 use crate::command::request::limited::ENTRY;
 use crate::command::request::{Depends, Limits, RequestError, Write, WriteOutcome};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, Timestamp, TimestampSource};
@@ -182,7 +182,7 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<Evaluated, RangeError> {
         // An earlier attempt may still arrive later, and must then find this outcome.
-        if let Some(record) = record.filter(|_| !planted(Canary::FailureNotRecorded)) {
+        if let Some(record) = record.filter(|_| !planted(Mutant::FailureNotRecorded)) {
             let body = match found {
                 Found::Value(value) => {
                     Body::ConditionFailed(ConditionFailed { record, index, version, value })
@@ -219,7 +219,7 @@ impl<E: Engine> Evaluator<'_, E> {
 
     fn check_bounds(&self, write: &Write) -> Result<(), RequestError> {
         match self.state.descriptor().crossed_by(write) {
-            Some(boundary) if !planted(Canary::SpanningWriteExecuted) => {
+            Some(boundary) if !planted(Mutant::SpanningWriteExecuted) => {
                 Err(RequestError::SpansRanges { boundary: boundary.clone() })
             }
             _ => Ok(()),

@@ -4,10 +4,10 @@ use bytes::Bytes;
 
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, invalid, within};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Change;
 use crate::command::request::{Condition, Operation, Test};
 use crate::command::transaction::Keys;
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::Engine;
 
 /// Validated operations, sorted by key and without overlaps.
@@ -53,7 +53,7 @@ impl<E: Engine> Evaluator<'_, E> {
                 Operation::PutWithTtl { key, value, ttl } => {
                     request += self.check_key(&key)? + self.check_value(&value)?;
                     self.check_ttl(ttl)?;
-                    let ttl = (!planted(Canary::TtlDropped)).then_some(ttl);
+                    let ttl = (!planted(Mutant::TtlDropped)).then_some(ttl);
                     singles.push(Change { key, value: Some(value), ttl });
                 }
                 Operation::Delete { key } => {
@@ -139,7 +139,7 @@ fn check_distinct(singles: &[Change], ranges: &[(Bytes, Bytes)]) -> Result<(), R
     }
     let before = |key: &Bytes, end: &Bytes| end.is_empty() || key < end;
     let inside = |(start, end): &(Bytes, Bytes)| {
-        if planted(Canary::ContradictionExecuted) {
+        if planted(Mutant::ContradictionExecuted) {
             return false;
         }
         let first = singles.partition_point(|change| change.key < start);

@@ -15,9 +15,9 @@ use bytes::Bytes;
 
 use super::operations::Plan;
 use super::{RangeError, conditions, within};
-use crate::canary::{Canary, planted};
 use crate::command::request::limited::{PASSED, REMOVAL_BYTES};
 use crate::command::request::{Condition, Limits, Operation, RequestError, Test, Write};
+use crate::mutant::{Mutant, planted};
 use crate::range::read::{self, Changed, Left};
 use crate::range::{AppliedChange, ReadBudget, effort};
 use crate::storage::engine::View;
@@ -71,7 +71,7 @@ impl ReadSpan {
         if is_first
             && version > self.since
             && self.keys.contains(key)
-            && !planted(Canary::PrescanMissesPhantom)
+            && !planted(Mutant::PrescanMissesPhantom)
         {
             self.changed = Changed::Key(Bytes::copy_from_slice(key), version);
         }
@@ -226,7 +226,7 @@ impl Prescan {
 
     /// Updates the prescan with changes that are applied after its first step.
     pub fn applied(&mut self, changes: &[AppliedChange]) {
-        if planted(Canary::PrescanMissesApplied) {
+        if planted(Mutant::PrescanMissesApplied) {
             return;
         }
         for AppliedChange { key, value, version, .. } in changes {

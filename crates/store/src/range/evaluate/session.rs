@@ -4,9 +4,9 @@ use raft::LogIndex;
 
 use super::lookup::Lookup;
 use super::{Evaluated, Evaluator, RangeError, invalid, within};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Fingerprint, Record};
 use crate::command::request::{Attempt, Depends, RequestError, WriteOutcome};
+use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, Recorded};
 use crate::storage::engine::Engine;
 use crate::types::TimestampSource;
@@ -48,7 +48,7 @@ impl<E: Engine> Evaluator<'_, E> {
             Known::Recorded(Recorded { outcome, .. }, on) => {
                 Ok(Evaluated::Reply { outcome, depends: Depends { on } })
             }
-            Known::Nothing(_) if planted(Canary::SettledWithoutRecord) => {
+            Known::Nothing(_) if planted(Mutant::SettledWithoutRecord) => {
                 Ok(Evaluated::Reply { outcome: None, depends: lookup.depends() })
             }
             // An attempt that is still on its way must find a record, so that it is not executed.
@@ -77,16 +77,16 @@ impl<E: Engine> Evaluator<'_, E> {
             Some(session) => session.is_none(),
             None => pending.map_or(applied.is_none(), |pending| pending.expired),
         };
-        if expired && !planted(Canary::ExpiredSessionExecutes) {
+        if expired && !planted(Mutant::ExpiredSessionExecutes) {
             return Err(RequestError::SessionExpired { session: id }.into());
         }
         let floors = (applied.map(|s| s.acknowledged_below), pending.map(|s| s.acknowledged_below));
         let floor =
             floors.0.max(floors.1).max(in_system.flatten().map(|s| s.acknowledged_below)).unwrap_or(0);
-        if number < floor && !planted(Canary::AcknowledgedExecutes) {
+        if number < floor && !planted(Mutant::AcknowledgedExecutes) {
             return Err(RequestError::AlreadyAcknowledged { session: id, number }.into());
         }
-        let in_flight = pending.filter(|_| !planted(Canary::RetryMissesInFlight));
+        let in_flight = pending.filter(|_| !planted(Mutant::RetryMissesInFlight));
         if let Some((index, recorded)) = in_flight.and_then(|pending| pending.writes.get(&number)) {
             return Ok(Known::Recorded(recorded.clone(), *index));
         }
@@ -113,7 +113,7 @@ pub(super) fn repeated(
     recorded: Recorded,
 ) -> Result<WriteOutcome, RangeError> {
     let Attempt { session, number, .. } = *attempt;
-    if recorded.request.is_some_and(|earlier| earlier != request) && !planted(Canary::NumberUsedTwice) {
+    if recorded.request.is_some_and(|earlier| earlier != request) && !planted(Mutant::NumberUsedTwice) {
         return Err(invalid(format!(
             "number {number} of session {session} belongs to another request: give each write its own number"
         )));

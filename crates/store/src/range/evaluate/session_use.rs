@@ -2,8 +2,8 @@
 //! report which sessions are in use, and drop their records once the system range knows enough.
 
 use super::{Evaluator, Proposal, RangeError};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, SessionUse};
+use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, Session};
 use crate::storage::engine::Engine;
 use crate::types::{Timestamp, TimestampSource};
@@ -56,7 +56,7 @@ impl<E: Engine> Evaluator<'_, E> {
         let is_needless = |(id, session): &(&Timestamp, &Session)| {
             let is_acknowledged = |known: &Session| {
                 session.writes.last().is_none_or(|last| *last < known.acknowledged_below)
-                    || planted(Canary::SessionForgottenEarly)
+                    || planted(Mutant::SessionForgottenEarly)
             };
             // A write in flight would lose its outcome, too.
             self.overlay.session(**id).is_none()

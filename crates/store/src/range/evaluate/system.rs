@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::{Evaluator, Proposal, RangeError, invalid, within};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::request::{Depends, RequestError};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, Owner, Timestamp, TimestampSource};
 
@@ -124,12 +124,12 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<Option<Proposal>, RangeError> {
         let holds = self.overlay.holds(self.state).into_values();
-        let held = holds.filter(|_| !planted(Canary::HoldIgnored)).map(|hold| hold.timestamp).min();
+        let held = holds.filter(|_| !planted(Mutant::HoldIgnored)).map(|hold| hold.timestamp).min();
         // Never above the applied timestamp, so that the current state stays readable.
         let wanted = wanted.min(self.state.applied().timestamp);
         let threshold = held.map_or(wanted, |held| wanted.min(held));
         // The holds of a user range are in the system range, whose threshold they stop.
-        let system = self.system.filter(|_| !planted(Canary::RangeIgnoresHolds));
+        let system = self.system.filter(|_| !planted(Mutant::RangeIgnoresHolds));
         let threshold = system.map_or(threshold, |system| threshold.min(system.gc_threshold()));
         let present = self.overlay.gc_threshold(self.state);
         if threshold <= present || present >= self.state.applied().last_write {

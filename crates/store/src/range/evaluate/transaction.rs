@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Evaluated, Evaluator, Lookup, Prescan, Proposal, RangeError, deletions, within};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{Body, Written};
 use crate::command::request::limited::DELETED;
 use crate::command::request::{Limits, Operation, RequestError, Test, Write};
 use crate::command::transaction::{Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::Engine;
 use crate::types::{Bounds, Timestamp, TimestampSource};
 
@@ -45,7 +45,7 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Option<Evaluated>, RangeError> {
         let mut lookup = Lookup::new(self.state, self.overlay, self.engine, prescan);
         let record = match self.new_record(write, &lookup) {
-            Err(_) if voted.is_some() && planted(Canary::DecidesWithoutOutcome) => {
+            Err(_) if voted.is_some() && planted(Mutant::DecidesWithoutOutcome) => {
                 ControlFlow::Continue(None)
             }
             known => known?,
@@ -71,9 +71,9 @@ impl<E: Engine> Evaluator<'_, E> {
                 .map(|conflict| self.fail(conflict, record, Some(anchor), &lookup, clock))
                 .transpose();
         };
-        let failure = failure.filter(|of| !(of.is_conflict() && planted(Canary::AnchorTestedOnce)));
+        let failure = failure.filter(|of| !(of.is_conflict() && planted(Mutant::AnchorTestedOnce)));
         let failure = failure.filter(|of| {
-            !(planted(Canary::DecidesWithoutBarrier)
+            !(planted(Mutant::DecidesWithoutBarrier)
                 && matches!(write.conditions[of.index as usize].test, Test::BarrierAtMost(_)))
         });
         let elsewhere = match failure.map(Vote::Failed).into_iter().fold(vote, Vote::and) {
@@ -104,7 +104,7 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<(Vote, Option<Proposal>), RangeError> {
         // After a merge, two parts may arrive in one range, which has room for only one lock of a transaction.
-        if message.to != self.state.descriptor().start && !planted(Canary::PartsShareLock) {
+        if message.to != self.state.descriptor().start && !planted(Mutant::PartsShareLock) {
             return Err(RequestError::SpansRanges { boundary: message.to.clone() }.into());
         }
         self.check_bounds(part)?;
@@ -114,15 +114,15 @@ impl<E: Engine> Evaluator<'_, E> {
         let failure = self.first_failure(&part.conditions, &mut lookup)?;
         let changes = if failure.is_none() { self.changes(plan, &lookup)? } else { Vec::new() };
         let needs_no_lock =
-            failure.as_ref().is_some_and(|of| of.is_conflict() || planted(Canary::FailureNotLocked));
+            failure.as_ref().is_some_and(|of| of.is_conflict() || planted(Mutant::FailureNotLocked));
         let vote = failure.map_or(Vote::Ready { deleted: deletions(&changes) }, Vote::Failed);
         let transaction = message.transaction;
         if needs_no_lock || self.overlay.locks().get(transaction).is_some() {
             return Ok((vote, None));
         }
-        let accesses = part.accesses().filter(|of| of.is_exclusive || !planted(Canary::ReadsNotLocked));
+        let accesses = part.accesses().filter(|of| of.is_exclusive || !planted(Mutant::ReadsNotLocked));
         let accesses =
-            merged(accesses.filter(|of| of.keys.end.is_none() || !planted(Canary::SpansNotLocked)));
+            merged(accesses.filter(|of| of.keys.end.is_none() || !planted(Mutant::SpansNotLocked)));
         let written_at = clock.next(self.overlay.timestamp());
         let lock =
             Lock { transaction, anchor: message.from.clone(), priority, written_at, accesses, changes };
@@ -141,13 +141,13 @@ impl<E: Engine> Evaluator<'_, E> {
             Some(lock) => {
                 // A lock from after the commit was written by a late duplicate. The real one is resolved.
                 let committed =
-                    committed.filter(|at| lock.written_at < *at || planted(Canary::LateLockCommits));
+                    committed.filter(|at| lock.written_at < *at || planted(Mutant::LateLockCommits));
                 let committed =
-                    committed.map(|at| if planted(Canary::ResolvedAtLock) { lock.written_at } else { at });
+                    committed.map(|at| if planted(Mutant::ResolvedAtLock) { lock.written_at } else { at });
                 Body::Resolve { transaction, committed }
             }
             // A deposed leader may have missed the lock. A log that goes beyond the commit has not.
-            None if committed > Some(self.overlay.timestamp()) && !planted(Canary::ResolvedByDeposed) => {
+            None if committed > Some(self.overlay.timestamp()) && !planted(Mutant::ResolvedByDeposed) => {
                 Body::Tick
             }
             None => return Ok(None),

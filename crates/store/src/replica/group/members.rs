@@ -3,9 +3,9 @@
 use placement::MoveStep;
 use raft::{Body, Change, Configuration, LogPosition, NodeId, Outgoing};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{Fence, Order};
 use crate::command::effects::MergeStep;
+use crate::mutant::{Mutant, planted};
 use crate::replica::leadership::is_near;
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica};
@@ -30,7 +30,7 @@ impl Replica {
         self.is_ready_to_lead()
             && !self.is_unsettled()
             && !self.group.raft().is_changing()
-            && (fence == self.fence() || planted(Canary::OrderUnfenced))
+            && (fence == self.fence() || planted(Mutant::OrderUnfenced))
     }
 
     /// Takes a step, if it can be taken now. The order is repeated until the directory shows the result.
@@ -45,7 +45,7 @@ impl Replica {
         else {
             return;
         };
-        if self.state.merging().is_some() && !planted(Canary::MovesDuringMerge) {
+        if self.state.merging().is_some() && !planted(Mutant::MovesDuringMerge) {
             return;
         }
         self.wake(context);
@@ -94,6 +94,6 @@ impl Replica {
             && matches!(message.body, Body::Append(_) | Body::Heartbeat(_))
             && self.state.kind().is_placed()
             && !self.group.configuration().is_voter(to.node)
-            && !planted(Canary::CreatedBeforeCommit)
+            && !planted(Mutant::CreatedBeforeCommit)
     }
 }

@@ -14,8 +14,8 @@ use raft::{
     ReadPurpose, RoleKind, SnapshotId, SnapshotMeta, Target, Term, Time, TransferError, WriteSeq,
 };
 
-use crate::canary::{Canary, planted};
 use crate::command::request::Token;
+use crate::mutant::{Mutant, planted};
 
 /// Writes are stuck if nothing is committed for `1 / STUCK` of an election timeout.
 const STUCK: u32 = 10;
@@ -165,7 +165,7 @@ impl RaftGroup {
     /// Fires the timers that were `due`. The node's log last completed a sync at `synced_at`.
     pub(in crate::replica) fn tick(&mut self, now: Time, due: Time, synced_at: Time) {
         let raft = self.changing();
-        if !planted(Canary::BusyDiskSeemsStalled) {
+        if !planted(Mutant::BusyDiskSeemsStalled) {
             raft.disk_synced(synced_at);
         }
         if now.since(due) > LATE {

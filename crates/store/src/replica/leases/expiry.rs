@@ -3,7 +3,7 @@
 use raft::Time;
 
 use super::fitting;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, Settings, StoreFault};
 use crate::storage::engine::Engine;
@@ -30,7 +30,7 @@ impl Expiry {
     }
 
     fn begin_grace(&mut self, now: Time, settings: &Settings) {
-        if !planted(Canary::NoGrace) {
+        if !planted(Mutant::NoGrace) {
             self.not_before = now + GRACE * settings.raft.election_timeout;
         }
     }
@@ -61,7 +61,7 @@ impl Replica {
         let Some(leadership) = self.leadership.as_mut().filter(|_| is_due) else { return Ok(()) };
         // What cannot end now is tried again, together with what has run out by then.
         leadership.expiry.not_before = now + context.settings.raft.heartbeat;
-        if planted(Canary::ExpiryJudgedEarly) {
+        if planted(Mutant::ExpiryJudgedEarly) {
             leadership.expiry.judged = self.timers.overdue(now).cloned().collect();
         }
         if !self.state.kind().uses_oracle() {
@@ -90,7 +90,7 @@ impl Replica {
         if leadership.expiry.not_before > now + context.settings.raft.heartbeat {
             return Ok(());
         }
-        let overdue = match planted(Canary::ExpiryJudgedEarly) {
+        let overdue = match planted(Mutant::ExpiryJudgedEarly) {
             true => leadership.expiry.judged.iter().collect::<Vec<_>>(),
             false => self.timers.overdue(now).collect(),
         };
@@ -98,7 +98,7 @@ impl Replica {
         for name in overdue {
             match name {
                 // The timer may be that of an earlier lease with this id, or from before the end of an import.
-                LeaseName::Etcd(id) if overlay.is_timing(*id) && !planted(Canary::ExpiryIgnoresRenewal) => {}
+                LeaseName::Etcd(id) if overlay.is_timing(*id) && !planted(Mutant::ExpiryIgnoresRenewal) => {}
                 LeaseName::Etcd(id) => ids.push(*id),
                 // Any change in flight ends the lease anyway.
                 LeaseName::Key(key) if overlay.is_changing(key) => {}

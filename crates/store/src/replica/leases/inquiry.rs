@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use raft::{LogIndex, NodeId, Target, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{AskTimers, ControlMessage, TimersPage};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Context, Outbox, Replica};
 use crate::types::LeaseName;
 
@@ -69,7 +69,7 @@ impl Reading {
         (self.due, self.attempts) = (Time::ZERO, 0);
         self.after = page.remaining.last().map(|(name, _)| name.clone());
         if self.after.is_none() {
-            let was_behind = page.applied > self.applied && !planted(Canary::TimersAskedBeforeCatchUp);
+            let was_behind = page.applied > self.applied && !planted(Mutant::TimersAskedBeforeCatchUp);
             self.stage = if self.stage == Stage::FirstPass && was_behind {
                 Stage::SecondPass
             } else {
@@ -83,7 +83,7 @@ impl Reading {
 impl Replica {
     /// Asks the other voters for their timers, as far as that is due.
     pub(in crate::replica) fn ask_for_timers<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
-        if self.inquiry.is_complete || self.timers.next().is_none() || planted(Canary::RestartRenews) {
+        if self.inquiry.is_complete || self.timers.next().is_none() || planted(Mutant::RestartRenews) {
             return;
         }
         let (range, applied) = (self.state.range(), self.state.applied().position.index);
@@ -124,10 +124,10 @@ impl Replica {
             let Some((timer, (_, ttl))) = self.timers.get(name).zip(self.state.ttl_of(name)) else {
                 continue;
             };
-            let is_outdated = page.applied < timer.renewed_by && !planted(Canary::TakesOutdatedTimer);
+            let is_outdated = page.applied < timer.renewed_by && !planted(Mutant::TakesOutdatedTimer);
             // A leader resets a timer when a keep-alive arrives, so before any replica can apply it.
             let knows_better = self.leads_since().is_some_and(|since| timer.due >= since + ttl)
-                && !planted(Canary::LeaderTakesTimer);
+                && !planted(Mutant::LeaderTakesTimer);
             if !is_outdated && !knows_better {
                 self.timers.shorten(name, now + ttl.min(*remaining));
             }

@@ -1,10 +1,10 @@
 //! Keep-alives. All that wait at one moment share an entry, which writes no versions.
 
 use super::fitting;
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Update};
 use crate::command::request::{Call, LeaseId, Reply, Request, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::Proposal;
 use crate::replica::oracle::Job;
 use crate::replica::requests::{HeldReply, Refused, Waiting};
@@ -46,7 +46,7 @@ impl Replica {
         let native = lease_of(call).filter(is_current).map(|lease| LeaseName::Key(lease.key.clone()));
         if let Some(name) = native.or(etcd_lease_of(call).filter(is_own).map(LeaseName::Etcd))
             && self.leads()
-            && !planted(Canary::RefusalNotCounted)
+            && !planted(Mutant::RefusalNotCounted)
         {
             self.timers.reset(&self.state, &name, context.now.time);
         }
@@ -108,7 +108,7 @@ impl Replica {
             let Some(lease) = lease_of(&call).cloned() else { continue };
             let Some(call) = self.wait_for_writers(context, call, &lease.key, out) else { continue };
             let current = match self.overlay() {
-                Some(overlay) if !planted(Canary::AliveAfterExpiry) => overlay.lease(&self.state, &lease.key),
+                Some(overlay) if !planted(Mutant::AliveAfterExpiry) => overlay.lease(&self.state, &lease.key),
                 _ => self.state.leases().get(&lease.key).copied(),
             };
             let ttl = current.filter(|current| current.version == lease.version).map(|current| current.ttl);
@@ -168,7 +168,7 @@ impl Replica {
     ) {
         let renews = matches!(entry, Ok(Some(_)));
         let proposed = entry.and_then(|entry| {
-            if planted(Canary::KeepAliveShed) {
+            if planted(Mutant::KeepAliveShed) {
                 self.check_space(context)?;
             }
             self.propose(context, entry, None)

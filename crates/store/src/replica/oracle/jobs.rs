@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::RangeId;
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{Fence, TimestampBlock, TimestampRequest};
 use crate::command::effects::MergeStep;
 use crate::command::request::{Call, Consistency, Operation, Query, Request, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
@@ -122,10 +122,10 @@ impl Jobs {
     /// Lets a get wait if a write to its key has asked for a timestamp. That timestamp may be below one that the client
     /// has already seen in another range. Returns whether the get waits.
     pub(super) fn hold_get(&mut self, token: Token, key: &Bytes, state: &RangeState) -> bool {
-        if planted(Canary::GetMissesAsked) {
+        if planted(Mutant::GetMissesAsked) {
             return false;
         }
-        let requests = if planted(Canary::GetWaitsForOldest) { 1 } else { usize::MAX };
+        let requests = if planted(Mutant::GetWaitsForOldest) { 1 } else { usize::MAX };
         for asked in self.asked.iter_mut().take(requests).rev() {
             if asked.writes(key, state) {
                 asked.gets.push((token, Query::Get { key: key.clone() }));
@@ -180,7 +180,7 @@ impl Jobs {
             }
             gets.append(&mut asked.gets);
         }
-        if planted(Canary::AskedBeforeArrival) && !self.has_split {
+        if planted(Mutant::AskedBeforeArrival) && !self.has_split {
             jobs.iter_mut().zip(&mut self.queued).for_each(|(early, late)| std::mem::swap(early, late));
         }
         if self.has_split {
@@ -273,7 +273,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // A second guard, in case the oracle is broken: nothing is proposed below an earlier entry or read.
-        let is_unguarded = planted(Canary::OldGrantUsed) || planted(Canary::SpareBelowRead);
+        let is_unguarded = planted(Mutant::OldGrantUsed) || planted(Mutant::SpareBelowRead);
         let is_fresh = self.overlay().is_some_and(|overlay| block.timestamp > overlay.timestamp())
             && (block.timestamp > context.issued || is_unguarded);
         let Some(jobs) = self.jobs().filter(|_| is_fresh) else {

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use raft::{Configuration, Entry, LogIndex, RangeId, Target, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, TimestampBlock, TimestampRequest};
 use crate::command::effects::{Body, Ceiling, is_etcd};
+use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, Tick};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Waiting;
@@ -40,7 +40,7 @@ pub(in crate::replica) struct Oracle {
 impl Oracle {
     /// Begins above everything that earlier leaders may have handed out.
     pub(super) fn after(mut used: Ceiling) -> Self {
-        if planted(Canary::OracleForgetsCeiling) {
+        if planted(Mutant::OracleForgetsCeiling) {
             used.timestamp = Timestamp::ZERO;
         }
         let (clock, last_native) = (MedianClock::default(), LogIndex::ZERO);
@@ -83,7 +83,7 @@ impl Oracle {
                 timestamp: needed.timestamp.max(used.timestamp),
                 next_range: needed.next_range.max(used.next_range),
             };
-            let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Canary::OracleAboveCeiling);
+            let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Mutant::OracleAboveCeiling);
             if has_timestamps && used.next_range <= ceiling.next_range {
                 let range = std::mem::replace(&mut self.used, used).next_range;
                 out.control_messages.push((
@@ -143,7 +143,7 @@ impl Replica {
         if self.leadership.is_none() || !self.state.kind().is_oracle() {
             return;
         }
-        if planted(Canary::OracleUnconfirmed) {
+        if planted(Mutant::OracleUnconfirmed) {
             return self.timestamp_request_confirmed(from, request);
         }
         let _ = self.confirm(context, Waiting::TimestampRequest(from, request));

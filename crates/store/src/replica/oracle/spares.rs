@@ -4,9 +4,9 @@
 //! below what other nodes have done since it was granted.
 
 use super::Job;
-use crate::canary::{Canary, planted};
 use crate::command::control::TimestampBlock;
 use crate::command::request::{Call, Request, Test};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
@@ -25,13 +25,13 @@ impl Job {
     fn may_be_early(&self, state: &RangeState, system: &RangeState) -> bool {
         let Job::Call(Call { request, voted_in: None, .. }) = self else { return false };
         let Request::Write(write) = request else {
-            return matches!(request, Request::TxnStep(_)) && planted(Canary::StepTakesSpare);
+            return matches!(request, Request::TxnStep(_)) && planted(Mutant::StepTakesSpare);
         };
         let needs_present = |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_));
         let knows_session =
             write.attempt.is_none_or(|attempt| system.sessions().contains_key(&attempt.session));
         !write.conditions.iter().any(|condition| needs_present(&condition.test))
-            && (knows_session || planted(Canary::SpareMissesSession))
+            && (knows_session || planted(Mutant::SpareMissesSession))
             && state.descriptor().crossed_by(write).is_none()
     }
 }
@@ -49,7 +49,7 @@ impl Replica {
         let Some((jobs, system)) = jobs.zip(context.system) else { return Ok(()) };
         // The last leader may have served reads above older spares.
         let is_in_office = jobs.first_request.is_some_and(|first| first <= spares.next.id.number);
-        if !is_in_office && !planted(Canary::SpareBeforeOffice) {
+        if !is_in_office && !planted(Mutant::SpareBeforeOffice) {
             return Ok(());
         }
         for job in jobs.take_queued(spares.left as usize, |job| job.may_be_early(&self.state, system.state()))

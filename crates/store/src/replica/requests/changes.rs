@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use super::polls::Poll;
-use crate::canary::{Canary, planted};
 use crate::command::request::{Changes, Consistency, LONGEST_WAIT, Reply, RequestError, Token, check_span};
 use crate::command::transaction::{Access, Keys};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::range::read::changes_page;
 use crate::replica::error::refusal;
@@ -19,7 +19,7 @@ use crate::types::{Bounds, ClusterVersion, Timestamp};
 
 /// Returns the timestamp above which a lock may still change some of these keys, if there is such a lock.
 pub(super) fn locked_above(state: &RangeState, keys: &Bounds) -> Option<Timestamp> {
-    if state.locks().is_empty() || planted(Canary::ClosesOverLock) {
+    if state.locks().is_empty() || planted(Mutant::ClosesOverLock) {
         return None;
     }
     let keys = Keys { start: keys.start.clone(), end: Some(keys.end.clone()) };
@@ -50,7 +50,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<usize, StoreFault> {
         let (after, oldest) = (changes.after, self.state.gc_threshold());
-        if after < oldest && !planted(Canary::ChangesBelowThreshold) {
+        if after < oldest && !planted(Mutant::ChangesBelowThreshold) {
             out.refuse(token, RequestError::TooOld { timestamp: after, oldest });
             return Ok(0);
         }
@@ -58,7 +58,7 @@ impl Replica {
         let range = self.state.descriptor().bounds();
         // No key changes in an empty interval, whatever its range.
         let is_empty = until.is_some_and(|until| until <= after);
-        let is_cut = range.end_before(&changes.keys.end) && !is_empty && !planted(Canary::ClosesBeyondBounds);
+        let is_cut = range.end_before(&changes.keys.end) && !is_empty && !planted(Mutant::ClosesBeyondBounds);
         let end = if is_cut { &range.end } else { &changes.keys.end };
         let keys = Bounds { start: changes.keys.start.clone(), end: end.clone() };
         let (within, mut looked_at) = (Changes { keys, ..*changes }, 0);

@@ -4,8 +4,8 @@
 use raft::LogIndex;
 
 use super::read_queue::Waiting;
-use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Consistency, Query, Read, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
@@ -50,9 +50,9 @@ impl Replica {
                 }
             }
             (_, Consistency::Snapshot(at))
-                if at <= context.issued || planted(Canary::SnapshotWithoutOracle) => {}
-            (Query::Changes(_), _) if planted(Canary::ClosesOverAsked) => {}
-            (_, Consistency::Linearizable) if planted(Canary::ReadNotFresh) => {}
+                if at <= context.issued || planted(Mutant::SnapshotWithoutOracle) => {}
+            (Query::Changes(_), _) if planted(Mutant::ClosesOverAsked) => {}
+            (_, Consistency::Linearizable) if planted(Mutant::ReadNotFresh) => {}
             _ => {
                 self.queue(Job::Call(Call::read(token, query, consistency)), out);
                 return Ok(());
@@ -92,10 +92,10 @@ impl Replica {
             out.refuse(token, self.not_ready());
             return Ok(());
         };
-        let on = if planted(Canary::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
+        let on = if planted(Mutant::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
         let is_unconfirmed = match query {
-            Query::Changes(_) => planted(Canary::ClosesUnconfirmed),
-            Query::Get { .. } | Query::Scan(_) => planted(Canary::ReadWithoutLeadership),
+            Query::Changes(_) => planted(Mutant::ClosesUnconfirmed),
+            Query::Get { .. } | Query::Scan(_) => planted(Mutant::ReadWithoutLeadership),
         };
         if is_unconfirmed && on <= self.state.applied().position.index {
             return self.serve_read(context, token, query, consistency, out);

@@ -3,8 +3,8 @@
 
 use raft::Time;
 
-use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Query, Read, Request};
+use crate::mutant::{Mutant, planted};
 use crate::replica::reshape::RESHAPING;
 use crate::replica::version::BEGINNING;
 use crate::replica::{Context, Outbox, Replica, Settings};
@@ -64,8 +64,8 @@ impl Parking {
 impl Replica {
     /// Returns the size of the requests that are parked or wait for a timestamp. They may all reach the log at once.
     pub(crate) fn waiting_bytes(&self) -> usize {
-        let parked = if planted(Canary::BurstGathersWhileParked) { 0 } else { self.pending.parking.bytes };
-        let leadership = self.leadership.as_ref().filter(|_| !planted(Canary::BurstGathersAtOracle));
+        let parked = if planted(Mutant::BurstGathersWhileParked) { 0 } else { self.pending.parking.bytes };
+        let leadership = self.leadership.as_ref().filter(|_| !planted(Mutant::BurstGathersAtOracle));
         parked + leadership.map_or(0, |leadership| leadership.timestamps.waiting_bytes())
     }
 
@@ -126,7 +126,7 @@ impl Replica {
     }
 
     pub(in crate::replica) fn is_frozen(&self) -> bool {
-        self.state.is_frozen() && !planted(Canary::FrozenServes)
+        self.state.is_frozen() && !planted(Mutant::FrozenServes)
     }
 
     fn has_split_job(&self) -> bool {

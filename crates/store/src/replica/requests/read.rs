@@ -3,10 +3,10 @@
 use raft::ReadError;
 
 use super::read_queue::{HeldReply, Waiting};
-use crate::canary::{Canary, planted};
 use crate::command::request::{
     Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token,
 };
+use crate::mutant::{Mutant, planted};
 use crate::range::read::{Admission, Current, Reader, admit};
 use crate::range::{RangeError, Tick};
 use crate::replica::error::{not_read, refusal};
@@ -47,11 +47,11 @@ impl Replica {
             Consistency::Snapshot(at) if at > applied && self.leads() => {
                 return self.read_after_tick(context, token, query, at, out);
             }
-            Consistency::Snapshot(at) if at > applied && planted(Canary::FollowerTellsFuture) => {
+            Consistency::Snapshot(at) if at > applied && planted(Mutant::FollowerTellsFuture) => {
                 out.refuse(token, RequestError::InTheFuture { timestamp: at, latest: applied });
                 return Ok(());
             }
-            Consistency::Snapshot(at) => at <= applied || planted(Canary::FollowerReadsAhead),
+            Consistency::Snapshot(at) => at <= applied || planted(Mutant::FollowerReadsAhead),
             Consistency::Stale(bound) => {
                 self.pending.reads.staleness(context.now.time).is_some_and(|staleness| staleness <= bound)
             }
@@ -85,7 +85,7 @@ impl Replica {
     }
 
     fn check_read<L, E>(&self, context: &Context<'_, L, E>, query: &Query) -> Result<(), RequestError> {
-        self.check_readable(planted(Canary::ReadDuringInstall))?;
+        self.check_readable(planted(Mutant::ReadDuringInstall))?;
         if self.pending.reads.len() >= context.settings.waiting {
             return Err(RequestError::Busy {
                 what: "too many reads are waiting",
@@ -132,7 +132,7 @@ impl Replica {
             // A follower with a faster disk may already have returned what is still in flight here.
             Ok(match admit(at, evaluator.overlay.timestamp(), clock.0)? {
                 Admission::Now => None,
-                Admission::AfterTick if planted(Canary::ReadAhead) => None,
+                Admission::AfterTick if planted(Mutant::ReadAhead) => None,
                 Admission::AfterTick => match evaluator.tick(at, clock)? {
                     Tick::Propose(proposal) => Some(proposal),
                     Tick::InFlight(_) => None,
@@ -140,7 +140,7 @@ impl Replica {
             })
         })?;
         match tick.and_then(|proposal| self.propose(context, proposal, None)) {
-            Ok(()) if planted(Canary::ReadAhead) => {
+            Ok(()) if planted(Mutant::ReadAhead) => {
                 self.serve_read(context, token, query, Consistency::Snapshot(at), out)?;
             }
             Ok(()) => self.pending.reads.await_timestamp(at, token, query),
@@ -295,7 +295,7 @@ impl Replica {
             || self.is_frozen()
             || matches!(consistency, Consistency::Stale(_))
                 && self.is_for_leader(context, query, consistency);
-        if has_left && !planted(Canary::BoundsOnlyOnArrival) {
+        if has_left && !planted(Mutant::BoundsOnlyOnArrival) {
             out.returned.push(Call::read(token, query.clone(), consistency));
             return Ok(());
         }
@@ -343,7 +343,7 @@ impl Replica {
         limits: &Limits,
         looked_at: &mut usize,
     ) -> Result<Reply, RangeError> {
-        let bound = self.state.descriptor().left_by(scan).filter(|_| !planted(Canary::PageBeyondRange));
+        let bound = self.state.descriptor().left_by(scan).filter(|_| !planted(Mutant::PageBeyondRange));
         let within = match bound.cloned() {
             Some(start) if scan.reverse => Scan { start, ..scan.clone() },
             Some(end) => Scan { end, ..scan.clone() },

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use raft::{Confirmation, LogIndex, NodeId, Target, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::TimestampRequest;
 use crate::command::request::{self, Call, Consistency, Query, Read, Reply, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::Applied;
 use crate::replica::{Outbox, SHORT_MILLIS, Settings};
 use crate::types::Timestamp;
@@ -57,9 +57,9 @@ impl Waiting {
     /// Returns how the leadership has to be confirmed. etcd's clients expect reads that do not depend on clocks.
     pub(super) fn confirmation(&self) -> Confirmation {
         match self {
-            Self::CatchUp(_) if !planted(Canary::CatchesUpByLease) => Confirmation::Round,
+            Self::CatchUp(_) if !planted(Mutant::CatchesUpByLease) => Confirmation::Round,
             Self::Reply(HeldReply { reply: Ok(Reply::Etcd(_)), .. })
-                if !planted(Canary::EtcdReplyByLease) =>
+                if !planted(Mutant::EtcdReplyByLease) =>
             {
                 Confirmation::Round
             }
@@ -159,7 +159,7 @@ impl ReadQueue {
     /// [Takes](ReadQueue::take) a waiter whose read index is confirmed and applied.
     pub(super) fn take_confirmed(&mut self, id: u64, now: Time) -> Option<(Time, Waiting)> {
         let (asked, waiting) = self.take(id)?;
-        let since = if planted(Canary::StaleFromAnswer) { now } else { asked };
+        let since = if planted(Mutant::StaleFromAnswer) { now } else { asked };
         self.fresh = self.fresh.max(Some(since));
         Some((asked, waiting))
     }

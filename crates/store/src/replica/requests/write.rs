@@ -9,12 +9,12 @@ use raft::{LogIndex, LogPosition};
 use super::prescans::Prescanning;
 use super::proposals::Awaits;
 use super::read_queue::{HeldReply, Waiting};
-use crate::canary::{Canary, planted};
 use crate::command::control::TimestampBlock;
 use crate::command::effects::{Body, Effects};
 use crate::command::request::{
     Attempt, Call, Reply, Request, RequestError, Requester, Token, Write, WriteOutcome,
 };
+use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluated, Evaluator, FIRST_USER_RANGE, Prescan, Proposal, RangeError};
 use crate::replica::error::{not_proposed, refusal};
 use crate::replica::oracle::Job;
@@ -164,7 +164,7 @@ impl Replica {
             }
             Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
             Request::Etcd(command) => self.run_etcd(context, token, call.by, *command, out)?,
-            Request::Begin if planted(Canary::BeginsInThePast) => {
+            Request::Begin if planted(Mutant::BeginsInThePast) => {
                 out.reply(token, Reply::Begun(self.state.applied().timestamp));
                 Ok(())
             }
@@ -223,7 +223,7 @@ impl Replica {
             Request::RaiseBarrier(barrier) => self
                 .evaluate(context, |evaluator, clock| evaluator.raise_barrier(barrier, clock))?
                 .and_then(|proposal| {
-                    if planted(Canary::BarrierAnsweredEarly) {
+                    if planted(Mutant::BarrierAnsweredEarly) {
                         return self.propose(context, proposal, None).map(|()| out.reply(token, Reply::Done));
                     }
                     self.propose_or_answer(context, token, proposal)
@@ -314,10 +314,10 @@ impl Replica {
             Evaluated::Reply { outcome, depends } => {
                 counters.conflicts += u64::from(matches!(outcome, WriteOutcome::Conflict { .. }));
                 let is_early =
-                    planted(Canary::ConditionBeforeApplied) || planted(Canary::ConditionOnUncommitted);
+                    planted(Mutant::ConditionBeforeApplied) || planted(Mutant::ConditionOnUncommitted);
                 let on = if is_early { LogIndex::ZERO } else { depends.on };
                 let reply = HeldReply { token, reply: Ok(Reply::Write(outcome)), on };
-                if planted(Canary::ConditionOnUncommitted) || planted(Canary::ConditionWithoutConfirmation) {
+                if planted(Mutant::ConditionOnUncommitted) || planted(Mutant::ConditionWithoutConfirmation) {
                     self.reply_when_applied(reply, out);
                 } else {
                     self.confirm(context, Waiting::Reply(reply))?;

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use raft::{NodeId, RangeId, Time};
 
 use super::size::Size;
-use crate::canary::{Canary, planted};
 use crate::command::control::Fence;
 use crate::command::effects::{Body, MergeStep};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Gaps, Merging, RecentChanges};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
@@ -78,7 +78,7 @@ impl Replica {
         };
         attempt.frozen.insert(node);
         if members.members.keys().all(|node| attempt.frozen.contains(node))
-            || planted(Canary::MergesBeforeAllFrozen)
+            || planted(Mutant::MergesBeforeAllFrozen)
         {
             self.queue(Job::Merge(self.fence(), MergeStep::Commit { right }), out);
         }
@@ -122,13 +122,13 @@ impl Replica {
                     || system.state().layout().splits_at(&self.state.descriptor().start);
                 let has_transactions = !self.state.locks().is_empty() || !self.state.commits().is_empty();
                 overlay.is_empty()
-                    && (!is_pinned || planted(Canary::PinIgnored))
-                    && (!has_transactions || planted(Canary::FreezesWithLocks))
+                    && (!is_pinned || planted(Mutant::PinIgnored))
+                    && (!has_transactions || planted(Mutant::FreezesWithLocks))
                     && self.is_in_directory(context)
                     && !self.is_given_up(context, epoch)
             }
             (MergeStep::Thaw, Some(Merging::Right { epoch, .. })) => {
-                self.is_given_up(context, epoch) || planted(Canary::ThawsUnasked)
+                self.is_given_up(context, epoch) || planted(Mutant::ThawsUnasked)
             }
             _ => false,
         }
@@ -153,10 +153,10 @@ impl Replica {
         self.state.absorb(right, &context.engine.view(), batch)?;
         self.size = Size::default();
         self.gc.data_replaced();
-        if !planted(Canary::FloorSurvivesMerge) {
+        if !planted(Mutant::FloorSurvivesMerge) {
             self.recent = RecentChanges::after(&self.state);
         }
-        if !planted(Canary::GapsSurviveMerge) {
+        if !planted(Mutant::GapsSurviveMerge) {
             self.gaps = Gaps::new(context.settings.gap_keys);
         }
         self.timers.start_missing(&self.state, context.now.time);

@@ -11,7 +11,7 @@
 
 use bytes::Bytes;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::gc::Sweep;
 use crate::range::{AppliedChange, Histogram, SizeScan, StateError, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
@@ -99,7 +99,7 @@ impl Size {
 
     /// Counts the garbage that a step of a sweep removes.
     pub(in crate::replica) fn swept(&mut self, step: &Sweep) -> Result<(), StateError> {
-        if planted(Canary::SizeKeepsGarbage) {
+        if planted(Mutant::SizeKeepsGarbage) {
             return Ok(());
         }
         let swept = step.sizes.iter().sum();
@@ -120,7 +120,7 @@ impl Size {
     /// Counts the garbage that compactions have dropped.
     pub(in crate::replica) fn dropped(&mut self, groups: &[Dropped]) -> Result<(), StateError> {
         let mut buffer = Vec::new();
-        for group in groups.iter().filter(|_| !planted(Canary::SizeKeepsDropped)) {
+        for group in groups.iter().filter(|_| !planted(Mutant::SizeKeepsDropped)) {
             let (key, version) = decode_version(&group.first, &mut buffer)?;
             self.removed.dropped += group.bytes;
             self.changed(key, version, -group.bytes.cast_signed());
@@ -188,7 +188,7 @@ impl Replica {
         let size = |half| Size::from_histogram(half, self.size.removed, split_limit(context));
         let sizes = halves.map(|halves| halves.map(size));
         let [lower, upper] = sizes.unwrap_or_default();
-        let (lower, upper) = if planted(Canary::SizesSwapped) { (upper, lower) } else { (lower, upper) };
+        let (lower, upper) = if planted(Mutant::SizesSwapped) { (upper, lower) } else { (lower, upper) };
         self.size = lower;
         upper
     }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use raft::{Header, LogPosition, RangeId, Target};
 
 use super::size::Size;
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Applied, Overlay, RangeKind, RangeState, RecentChanges, applied_in};
 use crate::replica::group::LogSize;
 use crate::replica::leases::Timers;
@@ -87,7 +87,7 @@ impl Replica {
 
     fn check_split<L, E>(&self, context: &Context<'_, L, E>) -> Result<(), RequestError> {
         check_count(context)?;
-        if self.group.raft().is_changing() && !planted(Canary::SplitDuringChange) {
+        if self.group.raft().is_changing() && !planted(Mutant::SplitDuringChange) {
             return Err(RequestError::Busy {
                 what: "the members of the range are changing",
                 delay_millis: SHORT_MILLIS,
@@ -103,8 +103,8 @@ impl Replica {
     pub(in crate::replica) fn split_waits<L, E>(&self, context: &Context<'_, L, E>) -> bool {
         self.state.kind().is_placed()
             && self.leads()
-            && (self.state.merging().is_some() && !planted(Canary::SplitsDuringMerge)
-                || !self.is_in_directory(context) && !planted(Canary::SplitsBeforeDescribed))
+            && (self.state.merging().is_some() && !planted(Mutant::SplitsDuringMerge)
+                || !self.is_in_directory(context) && !planted(Mutant::SplitsBeforeDescribed))
     }
 
     /// Adds the child to the batch of its split.
@@ -174,7 +174,7 @@ impl Replica {
     }
 
     pub(in crate::replica) fn may_be_fed(&self) -> bool {
-        self.state.is_initialized() || self.snapshots.is_needed() || planted(Canary::FedBeforeParent)
+        self.state.is_initialized() || self.snapshots.is_needed() || planted(Mutant::FedBeforeParent)
     }
 
     pub(in crate::replica) fn ask_bounds(&self, leader: &Header, out: &mut Outbox) {

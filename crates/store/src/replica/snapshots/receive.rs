@@ -2,7 +2,7 @@
 
 use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Gaps, RangeState, RecentChanges};
 use crate::replica::group::LogSize;
 use crate::replica::leases::{Inquiry, Timers};
@@ -32,13 +32,13 @@ impl Replica {
         offer: &Message,
     ) -> bool {
         let named = meta.configuration.members.get(&context.peers.me().node).map(|member| member.replica);
-        self.state.kind().is_placed() && named != Some(offer.to) && !planted(Canary::SnapshotBeforeAddition)
+        self.state.kind().is_placed() && named != Some(offer.to) && !planted(Mutant::SnapshotBeforeAddition)
     }
 
     /// Commits the entries that a received snapshot covers, and returns whether all of them are applied. There may be a
     /// split among them, and its child counts on the copy of every node that acknowledged it.
     pub(crate) fn apply_history(&mut self, history: &History) -> bool {
-        if planted(Canary::InstallSkipsSplit) {
+        if planted(Mutant::InstallSkipsSplit) {
             return true;
         }
         self.group.learn_applied(&history.terms, history.last);
@@ -85,18 +85,18 @@ impl Replica {
         let range = self.state.range();
         self.state = RangeState::load(&context.engine.view(), range, context.settings.supported)?;
         self.size = Size::default();
-        if !planted(Canary::FloorSurvivesSnapshot) {
+        if !planted(Mutant::FloorSurvivesSnapshot) {
             self.recent = RecentChanges::after(&self.state);
         }
-        if !planted(Canary::GapsSurviveSnapshot) {
+        if !planted(Mutant::GapsSurviveSnapshot) {
             self.gaps = Gaps::new(context.settings.gap_keys);
         }
-        if !planted(Canary::TimersSurviveSnapshot) {
+        if !planted(Mutant::TimersSurviveSnapshot) {
             self.timers = Timers::default();
         }
         self.timers.start_missing(&self.state, context.now.time);
         self.inquiry = Inquiry::default();
-        if planted(Canary::RecordsLostInSnapshot) {
+        if planted(Mutant::RecordsLostInSnapshot) {
             self.state.forget_records();
         }
         self.group.snapshot_ingested(context.now.time, self.state.terms());

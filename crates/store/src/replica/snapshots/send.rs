@@ -3,7 +3,7 @@
 use raft::{LogIndex, NodeId, SnapshotId, SnapshotMeta, Time};
 
 use super::takes_turns;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent};
 use crate::snapshot::pace::Urgency;
 
@@ -39,7 +39,7 @@ impl Replica {
 
     /// Returns the index below which a snapshot is of no use. That of a user range has to name its receiver.
     fn oldest_snapshot(&self) -> LogIndex {
-        let names_all = self.state.kind().is_placed() && !planted(Canary::SnapshotBeforeAddition);
+        let names_all = self.state.kind().is_placed() && !planted(Mutant::SnapshotBeforeAddition);
         self.log_size.begins_after().max(if names_all {
             self.group.members_at().index
         } else {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use raft::{FollowerState, FollowerStatus, LogIndex, NodeId, TRANSFER_SILENCE};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::replica::group::LogSize;
 
 /// A follower is stalled after the log has outgrown this many of its transfers in a row.
@@ -64,7 +64,7 @@ impl Transfers {
         let within = |(_, before): &(LogIndex, u64)| log.total_bytes().saturating_sub(*before) <= cap;
         let making = self.making.filter(within).map_or(LogIndex(u64::MAX), |(index, _)| index);
         let tails = self.followers.values().filter_map(|transfer| match transfer.stage {
-            Stage::Tail(from) if !planted(Canary::LogCutUnderTail) => Some(from),
+            Stage::Tail(from) if !planted(Mutant::LogCutUnderTail) => Some(from),
             _ => None,
         });
         tails.filter(|from| log.bytes_after(*from) <= cap).fold(making, LogIndex::min)

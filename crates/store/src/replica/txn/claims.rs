@@ -6,9 +6,9 @@ use raft::{LogIndex, Time};
 
 use super::Transactions;
 use super::waiting::PATIENCE;
-use crate::canary::{Canary, planted};
 use crate::command::request::{Operation, Reply, Request, RequestError, Token, Write};
 use crate::command::transaction::{Access, AccessTable, Priority};
+use crate::mutant::{Mutant, planted};
 use crate::replica::requests::{HeldReply, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
@@ -82,7 +82,7 @@ impl Claims {
             return false;
         }
         let own = self.by_owner.entry(owner).or_insert_with(|| Owned {
-            are_extended: self.expired.contains(&owner) && !planted(Canary::ClaimNotExtended),
+            are_extended: self.expired.contains(&owner) && !planted(Mutant::ClaimNotExtended),
             ..Owned::default()
         });
         let mut renews = std::mem::take(&mut own.are_brief);

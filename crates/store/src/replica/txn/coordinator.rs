@@ -9,10 +9,10 @@ use raft::Time;
 
 use super::waiting::{Obstacle, TIMED_OUT};
 use super::{AT_ONCE, Silence, Transactions};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::request::{Call, Request, RequestError, Token};
 use crate::command::transaction::{Message, Part, Priority, TxnStep, Vote};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluated, Prescan, RangeError, Voted};
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
@@ -110,7 +110,7 @@ impl Transactions {
         {
             *all = Vote::Refused(error);
         }
-        if all.is_final() || planted(Canary::CommitsOnFirstVote) {
+        if all.is_final() || planted(Mutant::CommitsOnFirstVote) {
             coordination.asked.clear();
         } else {
             coordination.ask_more(out);
@@ -154,7 +154,7 @@ impl Replica {
     ) -> bool {
         context.system.is_some_and(|system| system.state().cluster_version() >= ClusterVersion::TRANSACTIONS)
             && matches!(request, Request::Write(write) if self.state.descriptor().crossed_by(write).is_some())
-            && !planted(Canary::SpanningWriteExecuted)
+            && !planted(Mutant::SpanningWriteExecuted)
     }
 
     /// Begins or decides the transaction of a write that has got the timestamp `granted`.
@@ -292,7 +292,7 @@ impl Replica {
             && is_undecided
             && let Some(own) = self.transactions()
         {
-            if !planted(Canary::AbortedCommits) {
+            if !planted(Mutant::AbortedCommits) {
                 own.restart(transaction, out);
             }
             return Ok(Ok(TxnStep::Resolve(None)));
@@ -304,7 +304,7 @@ impl Replica {
             }
             let committed = evaluator.overlay.committed(evaluator.state, transaction);
             // A newer leader may have begun the transaction. If this entry commits, there was none.
-            let needs_proof = committed.is_none() && !planted(Canary::AbortedByDeposed);
+            let needs_proof = committed.is_none() && !planted(Mutant::AbortedByDeposed);
             Ok((
                 TxnStep::Resolve(committed),
                 needs_proof.then(|| evaluator.propose(Body::Tick, clock)).transpose()?,

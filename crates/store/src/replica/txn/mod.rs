@@ -28,9 +28,9 @@ use self::resolver::Resolution;
 use self::waiting::Waiters;
 use super::requests::{HeldReply, Refused};
 use super::{Context, Outbox, Replica, StoreFault};
-use crate::canary::{Canary, planted};
 use crate::command::request::{Reply, Token};
 use crate::command::transaction::{Message, Priority, TxnStep};
+use crate::mutant::{Mutant, planted};
 use crate::range::Prescan;
 use crate::storage::engine::Engine;
 use crate::types::Timestamp;
@@ -129,7 +129,7 @@ impl Replica {
     pub(super) fn transactions_applied(&mut self, was_reshaped: bool, out: &mut Outbox) {
         let Some(leadership) = &mut self.leadership else { return };
         leadership.transactions.announce_commits(&self.state, out);
-        if was_reshaped && !planted(Canary::DecidesAfterSplit) {
+        if was_reshaped && !planted(Mutant::DecidesAfterSplit) {
             leadership.transactions.start_over(out);
         }
     }
@@ -183,7 +183,7 @@ impl Replica {
         };
         Ok(answer.map(|answer| match answer {
             None => out.reply(token, Reply::Done),
-            Some(step) if matches!(step, TxnStep::Undecided(_)) || planted(Canary::AnswersBeforeApplied) => {
+            Some(step) if matches!(step, TxnStep::Undecided(_)) || planted(Mutant::AnswersBeforeApplied) => {
                 out.reply(token, Reply::TxnStep(Box::new(step)));
             }
             // The log alone proves these answers, so they do not depend on a lease.

@@ -8,10 +8,10 @@ use raft::Time;
 
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
 use crate::command::transaction::{Access, Keys, Lock, Message, Priority, TxnStep, Vote};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Overlay, Prescan, RangeState};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Refused;
@@ -65,7 +65,7 @@ impl Transactions {
 
     pub(super) fn told_undecided(&mut self, transaction: Timestamp, at: Timestamp, out: &mut Outbox) {
         let Some(probe) = self.probes.get_mut(&transaction) else { return };
-        let at = if planted(Canary::UndecidedForGood) { Timestamp::MAX } else { at };
+        let at = if planted(Mutant::UndecidedForGood) { Timestamp::MAX } else { at };
         (probe.undecided_at, probe.is_asked) = (probe.undecided_at.max(at), false);
         probe.unanswered_since = None;
         self.waiters.wake(|obstacle| obstacle == Obstacle::Outcome(transaction), out);
@@ -76,7 +76,7 @@ impl Transactions {
         out.transactions.locks_cleared += gone.filter(|(_, probe)| probe.is_left).count() as u64;
         for lock in overlay.locks().iter() {
             let probe = self.probes.entry(lock.transaction).or_default();
-            if probe.silence.repeats() && !planted(Canary::LeftLocksStay) {
+            if probe.silence.repeats() && !planted(Mutant::LeftLocksStay) {
                 out.transactions.locks_left += u64::from(!std::mem::replace(&mut probe.is_left, true));
                 probe.ask(state, lock, out);
             }
@@ -152,9 +152,9 @@ impl Replica {
             return Vec::new();
         }
         let at = match consistency {
-            Consistency::Snapshot(_) if planted(Canary::ReadIgnoresLocks) => Timestamp::ZERO,
+            Consistency::Snapshot(_) if planted(Mutant::ReadIgnoresLocks) => Timestamp::ZERO,
             Consistency::Snapshot(at) => at,
-            _ if planted(Canary::GetIgnoresLocks) => Timestamp::ZERO,
+            _ if planted(Mutant::GetIgnoresLocks) => Timestamp::ZERO,
             _ => Timestamp::MAX,
         };
         let probe = |lock: &Lock| self.leadership.as_ref()?.transactions.probes.get(&lock.transaction);

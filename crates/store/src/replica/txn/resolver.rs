@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::{AT_ONCE, Silence, Transactions};
-use crate::canary::{Canary, planted};
 use crate::command::effects::Body;
 use crate::command::transaction::{Commit, Message, TxnStep};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
 use crate::storage::engine::Engine;
@@ -71,7 +71,7 @@ impl Transactions {
         let Some(resolution) = self.committed.get_mut(&transaction) else { return };
         let Some(whole) = resolution.told.remove(start) else { return };
         let resolved = Bounds { start: start.clone(), end };
-        if resolved.end_before(&whole) && !planted(Canary::ResolvedBeyondSplit) {
+        if resolved.end_before(&whole) && !planted(Mutant::ResolvedBeyondSplit) {
             resolution.commit.parts.push(Bounds { start: resolved.end, end: whole });
         }
         resolution.tell_more(out);
@@ -95,7 +95,7 @@ impl Replica {
     pub(in crate::replica) fn resolved_commits(&self) -> impl Iterator<Item = Timestamp> {
         let committed = self.leadership.iter().flat_map(|leadership| &leadership.transactions.committed);
         committed
-            .filter(|(_, of)| of.told.is_empty() || planted(Canary::CommitForgottenEarly))
+            .filter(|(_, of)| of.told.is_empty() || planted(Mutant::CommitForgottenEarly))
             .map(|(id, _)| *id)
     }
 

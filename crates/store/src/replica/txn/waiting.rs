@@ -7,9 +7,9 @@ use bytes::Bytes;
 use raft::Time;
 
 use super::Transactions;
-use crate::canary::{Canary, planted};
 use crate::command::request::{Call, Request, RequestError};
 use crate::command::transaction::{Access, Keys, Message, Priority, TxnStep, merged};
+use crate::mutant::{Mutant, planted};
 use crate::range::Tick;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::storage::engine::Engine;
@@ -72,7 +72,7 @@ impl Call {
             return;
         }
         match &self.request {
-            Request::TxnStep(_) if planted(Canary::BlockedPartUnreported) => {}
+            Request::TxnStep(_) if planted(Mutant::BlockedPartUnreported) => {}
             Request::TxnStep(part) => {
                 let (from, to) = (part.to.clone(), part.from.clone());
                 out.steps.push(Message { transaction: part.transaction, from, to, step: TxnStep::Blocked });
@@ -212,7 +212,7 @@ impl Replica {
         let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
         let mut obstacle =
             own.claims.ahead_of(priority, &accesses).max(wanted).filter(|_| !has_lock).map(Obstacle::Claim);
-        if obstacle.is_none() && !planted(Canary::WriteIgnoresLocks) {
+        if obstacle.is_none() && !planted(Mutant::WriteIgnoresLocks) {
             let locks = accesses.iter().flat_map(|access| overlay.locks().colliding(access));
             for lock in locks.filter(|lock| Some(lock.transaction) != transaction) {
                 obstacle = Some(Obstacle::Lock(lock.transaction));
@@ -246,7 +246,7 @@ impl Replica {
         let access = Access { keys: Keys { start: key.clone(), end: None }, is_exclusive: false };
         let writer =
             self.overlay().and_then(|overlay| Some(overlay.locks().colliding(&access).next()?.transaction));
-        let Some(writer) = writer.filter(|_| !planted(Canary::KeepAliveIgnoresLocks)) else {
+        let Some(writer) = writer.filter(|_| !planted(Mutant::KeepAliveIgnoresLocks)) else {
             return Some(call);
         };
         self.transactions()?.wait(context, Obstacle::Lock(writer), call, out);
@@ -270,7 +270,7 @@ impl Replica {
         keys.retain(|key| {
             let access = Access { keys: Keys { start: key.clone(), end: None }, is_exclusive: true };
             let mut locks = overlay.locks().colliding(&access).peekable();
-            if locks.peek().is_none() || planted(Canary::ExpiryIgnoresLocks) {
+            if locks.peek().is_none() || planted(Mutant::ExpiryIgnoresLocks) {
                 return true;
             }
             for lock in locks.filter(|lock| priority < lock.priority) {

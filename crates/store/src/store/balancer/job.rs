@@ -7,9 +7,9 @@ use placement::{Cluster, Node, Plan, Quorums, Range, RuleState, Tolerance};
 use raft::{LogPosition, NodeId, Time};
 
 use super::tolerance::voters;
-use crate::canary::{Canary, planted};
 use crate::command::directory::{Description, Directory};
 use crate::command::layout::{Layout, bounds_of};
+use crate::mutant::{Mutant, planted};
 
 /// The most moves in a plan. The store goes through all of them, and the less urgent ones can wait for a later plan.
 const MAX_MOVES: usize = 16_384;
@@ -108,7 +108,7 @@ impl PlanJob {
                 stored_bytes: of.stored_bytes,
                 load: of.load,
                 // Until a majority of its child is initialized, the log of a range may hold the only other copy of it.
-                is_held: !directory.has_next(of) && !planted(Canary::MovesBeforeChildIsInitialized),
+                is_held: !directory.has_next(of) && !planted(Mutant::MovesBeforeChildIsInitialized),
                 joins_previous,
             }
         };

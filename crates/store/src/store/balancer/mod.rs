@@ -23,9 +23,9 @@ use self::leaders::{Transfers, takers};
 use self::tolerance::quorums;
 use self::view::ClusterView;
 use super::Store;
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::layout::Layout;
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::{Now, Replica, ReplicaStatus, Settings, has_proved_fit};
 use crate::storage::engine::Engine;
@@ -145,7 +145,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         {
             return;
         }
-        takers.retain(|(_, node)| regions.of(*node) == regions.of(me) || planted(Canary::SpreadIgnoresRule));
+        takers.retain(|(_, node)| regions.of(*node) == regions.of(me) || planted(Mutant::SpreadIgnoresRule));
         self.give_away_surplus(now, takers, has_rule);
     }
 

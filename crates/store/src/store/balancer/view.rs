@@ -7,9 +7,9 @@ use raft::NodeId;
 
 use super::job::{Basis, PlanJob};
 use super::tolerance::quorums;
-use crate::canary::{Canary, planted};
 use crate::command::directory::Directory;
 use crate::command::layout::Drain;
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Peers, Replica, Settings};
 use crate::store::network::{Links, is_alive};
 use crate::types::ClusterVersion;
@@ -68,7 +68,7 @@ impl ClusterView<'_> {
         let node = |&id: &NodeId| {
             let site = layout.sites.get(&id).cloned().unwrap_or_default();
             let health = health(id);
-            let duty = match layout.drains.get(&id).filter(|_| !planted(Canary::DrainIgnored)) {
+            let duty = match layout.drains.get(&id).filter(|_| !planted(Mutant::DrainIgnored)) {
                 Some(Drain::Leaving) => Duty::Leaves,
                 Some(Drain::Draining) => Duty::Drains,
                 // With single copies, every further node would be one more that must not fail.
@@ -83,7 +83,7 @@ impl ClusterView<'_> {
         let rules: Vec<_> = layout.regions.rules().values().map(|rule| rule.places.clone()).collect();
         let is_empty = |region: &String| !layout.regions.members().values().any(|known| known == region);
         let lowers =
-            planted(Canary::RuleLowersCopies) && rules.iter().flat_map(|of| &of.regions).any(is_empty);
+            planted(Mutant::RuleLowersCopies) && rules.iter().flat_map(|of| &of.regions).any(is_empty);
         Cluster {
             nodes: members.members.keys().map(node).collect(),
             ranges: Vec::new(),

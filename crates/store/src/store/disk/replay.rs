@@ -9,8 +9,8 @@ use raft::{
 };
 
 use super::{PAGE_BYTES, mirror};
-use crate::canary::{Canary, planted};
 use crate::command::effects::{self, Body, check_intact};
+use crate::mutant::{Mutant, planted};
 use crate::range::{self, FIRST_USER_RANGE, RangeState, StateError};
 use crate::replica::StoreFault;
 use crate::storage::engine::{Cursor, Engine, Span, View};
@@ -33,11 +33,11 @@ pub(crate) fn finish_splits<S: LogStore, E: Engine>(
         return Ok(false);
     }
     let replay = Replay { log: &reader, engine, me, supported, logs, removed };
-    if !planted(Canary::SplitNotReplayed) {
+    if !planted(Mutant::SplitNotReplayed) {
         replay.restore_states()?;
     }
     let Some(items) = replay.missing_logs()? else { return Ok(false) };
-    if !items.is_empty() && !planted(Canary::ChildNotLogged) {
+    if !items.is_empty() && !planted(Mutant::ChildNotLogged) {
         log.write(&LogBatch { items })?;
     }
     Ok(true)

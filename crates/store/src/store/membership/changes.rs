@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use raft::{Change, ChangeError, ChangeResult, LogPosition};
 
 use super::decommission::Action;
-use crate::canary::{Canary, planted};
 use crate::command::layout::{Drain, LayoutChange};
 use crate::command::request::{Request, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Replica};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -78,7 +78,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 Change::Remove { node }
                     if members.members.contains_key(&node)
                         && !are_gone
-                        && !planted(Canary::RemovedWhileVoting) =>
+                        && !planted(Mutant::RemovedWhileVoting) =>
                 {
                     Change::Demote { node }
                 }

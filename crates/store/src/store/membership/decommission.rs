@@ -4,9 +4,9 @@
 
 use raft::{Change, ChangeError, ChangeResult, LogPosition, NodeId, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::layout::Drain;
 use crate::command::request::Token;
+use crate::mutant::{Mutant, planted};
 use crate::replica::Replica;
 use crate::store::AdminError;
 
@@ -98,7 +98,7 @@ impl Decommission {
         let directory = system.state().directory();
         let left = || directory.iter().filter(|of| of.seats.iter().any(|seat| leaves(seat.node)));
         let are_empty =
-            left().next().is_none() && (directory.is_complete() || planted(Canary::LeavesWithHoles));
+            left().next().is_none() && (directory.is_complete() || planted(Mutant::LeavesWithHoles));
         let is_unmarked = |node: &NodeId| {
             leaves(*node) && system.state().layout().drains.get(node) != Some(&Drain::Leaving)
         };

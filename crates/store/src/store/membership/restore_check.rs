@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{Configuration, LogIndex, LogPosition, NodeId, RangeId, ReplicaId, Target, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{Inventory, InventoryItem};
+use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
 use crate::types::FIRST_RANGE;
 
@@ -153,7 +153,7 @@ impl Inquiry {
                 && item.is_some_and(|item| item.replica == *replica && item.last < newest.committed)
         };
         let lacking = newest.voters.iter().filter(lacks).count();
-        2 * lacking > newest.voters.len() || lacking > 0 && planted(Canary::LagTakenForSetBack)
+        2 * lacking > newest.voters.len() || lacking > 0 && planted(Mutant::LagTakenForSetBack)
     }
 
     /// Lets each range go on from its newest voter, although they do not fit together.

@@ -10,8 +10,8 @@ use raft::{
 };
 
 use super::bootstrap::{check_repeated, check_voters, voters_of_first};
-use crate::canary::{Canary, planted};
 use crate::command::request::Token;
+use crate::mutant::{Mutant, planted};
 use crate::storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 use crate::store::{AdminError, BatchSeq};
 use crate::types::FIRST_RANGE;
@@ -168,7 +168,7 @@ impl Membership {
         let lacks_me = |reported: &Roster| reported.members.get(&me) != Some(&self.identity.disk);
         let removed = left || reported.as_ref().is_some_and(lacks_me);
         self.reported = reported;
-        self.is_removed = removed && !planted(Canary::RemovedServes);
+        self.is_removed = removed && !planted(Mutant::RemovedServes);
     }
 
     /// Begins to join if a leader has sent a message for the first range, which has no replica here. The message itself
@@ -201,7 +201,7 @@ impl Membership {
         match self.identity.member {
             Some((cluster, node)) if self.is_removed => Err(AdminError::Removed { cluster, node }),
             Some((cluster, node)) if (cluster, node) != asked => Err(AdminError::Member { cluster, node }),
-            Some(_) if !planted(Canary::BeginsTwice) => {
+            Some(_) if !planted(Mutant::BeginsTwice) => {
                 let voters = voters.iter().copied().collect();
                 check_repeated(cluster, &voters, self.first_voters(), current).map(|()| me)
             }

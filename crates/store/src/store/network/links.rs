@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use raft::{Configuration, NodeId, Target, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, Hearing};
+use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
 
 /// A link counts as cut for good after this many election timeouts. A node that starts needs less to open its own.
@@ -43,7 +43,7 @@ impl Links {
     /// Returns the report of a node if the link to it works in both directions.
     fn report(&self, node: NodeId) -> Option<&Hearing> {
         let (hearing, _) = self.heard.get(&node)?;
-        (hearing.hears_receiver || planted(Canary::OneWayLinkCounts)).then_some(hearing)
+        (hearing.hears_receiver || planted(Mutant::OneWayLinkCounts)).then_some(hearing)
     }
 
     /// Returns the nodes whose links to this one work.
@@ -118,7 +118,7 @@ impl Links {
             let hearing =
                 Hearing { hears_receiver, unlinked: unlinked.clone(), next_node: members.next_node };
             control_messages.push((Target { node, disk: member.disk }, ControlMessage::Hearing(hearing)));
-            if self.is_linked(node) || planted(Canary::NoDetour) {
+            if self.is_linked(node) || planted(Mutant::NoDetour) {
                 continue;
             }
             let via = self.between(node).find_map(target);

@@ -10,10 +10,10 @@ use std::time::Duration;
 use raft::{Boot, RangeId, Target, Time};
 
 use super::stock::{SPARES, Stock};
-use crate::canary::{Canary, planted};
 use crate::command::control::{RequestId, TimestampBlock, TimestampRequest};
 use crate::command::layout::Layout;
 use crate::command::request::{self, Reply, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Settings, Spares};
 use crate::types::Timestamp;
 
@@ -179,7 +179,7 @@ impl OracleClient {
     pub(crate) fn granted(&mut self, block: TimestampBlock) {
         let own = self.in_flight.iter().position(|open| open.request.id == block.id);
         let is_misplaced =
-            planted(if own.is_some() { Canary::GrantServesLater } else { Canary::LateBlockCounts });
+            planted(if own.is_some() { Mutant::GrantServesLater } else { Mutant::LateBlockCounts });
         let at = if is_misplaced { self.in_flight.len().checked_sub(1) } else { own };
         if let Some(open) = at.map(|at| &mut self.in_flight[at]) {
             open.block.get_or_insert(block);
@@ -195,7 +195,7 @@ impl OracleClient {
         self.in_flight.iter_mut().rev().find_map(|open| {
             if open
                 .block
-                .take_if(|block| block.timestamp <= self.issued && !planted(Canary::OldGrantUsed))
+                .take_if(|block| block.timestamp <= self.issued && !planted(Mutant::OldGrantUsed))
                 .is_some()
             {
                 self.sent_to = None;
@@ -221,7 +221,7 @@ impl OracleClient {
         }
         let (mut shares, mut taken) = (Vec::with_capacity(demands.len()), Demand::default());
         for (range, demand) in demands {
-            let share = |all| if planted(Canary::BlockNotDivided) { all } else { taken.taken_from(all) };
+            let share = |all| if planted(Mutant::BlockNotDivided) { all } else { taken.taken_from(all) };
             shares.push((range, block.map(share)));
             taken = taken.plus(demand);
         }

@@ -12,10 +12,10 @@ use raft::RangeId;
 use super::Store;
 use super::replicas::Replicas;
 use super::scheduler::{Alone, Duty, Workers};
-use crate::canary::{Canary, planted};
 use crate::command::control::{ControlMessage, TimestampBlock};
 use crate::command::layout::Layout;
 use crate::command::request::{Reply, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, SHORT_MILLIS};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -23,7 +23,7 @@ use crate::storage::log_store::LogReader;
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Answers [`Request::Begin`](crate::command::request::Request::Begin) with a timestamp from the next request.
     pub(super) fn begin(&mut self, token: Token) {
-        if planted(Canary::BeginsInThePast) {
+        if planted(Mutant::BeginsInThePast) {
             self.outbox.reply(token, Reply::Begun(self.oracle.issued()));
         } else if !self.oracle.add_begin(token, self.settings.waiting) {
             let what = "too many transactions are waiting to begin";
@@ -108,7 +108,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns a block once the copy of the system range is as new. Jobs read sessions and members from it.
     fn usable_block(&mut self) -> Option<(u64, TimestampBlock)> {
         let applied = self.replicas.first()?.state().applied().position.index;
-        self.oracle.block(|block| applied >= block.applied || planted(Canary::BlockBeforeSystemCopy))
+        self.oracle.block(|block| applied >= block.applied || planted(Mutant::BlockBeforeSystemCopy))
     }
 
     fn use_block(&mut self, now: Now, workers: &mut dyn Workers<L, E>) {

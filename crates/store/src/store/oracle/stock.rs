@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use raft::{RangeId, Time};
 
-use crate::canary::{Canary, planted};
 use crate::command::layout::Layout;
+use crate::mutant::{Mutant, planted};
 use crate::replica::Spares;
 
 /// How many spares a request asks for.
@@ -53,7 +53,7 @@ impl Stock {
     pub(super) fn replace(&mut self, spares: Option<(Spares, Arc<Layout>, Time)>) {
         // The planted bug lets every fourth block through. Without any spares, it could not show.
         let is_skipped = |(new, ..): &(Spares, _, _)| new.next.id.number % 4 > 0;
-        if !(planted(Canary::SpareBelowRead) && spares.as_ref().is_some_and(is_skipped)) {
+        if !(planted(Mutant::SpareBelowRead) && spares.as_ref().is_some_and(is_skipped)) {
             self.spares = spares;
         }
     }
@@ -62,7 +62,7 @@ impl Stock {
     /// off soon stops to follow a rule that may be gone.
     pub(super) fn get(&self, now: Time, layout: &Arc<Layout>, lifetime: Duration) -> Option<Spares> {
         let (spares, asked_under, asked) = self.spares.as_ref()?;
-        let is_young = now.since(*asked) < lifetime || planted(Canary::SpareStays);
+        let is_young = now.since(*asked) < lifetime || planted(Mutant::SpareStays);
         (is_young && Arc::ptr_eq(asked_under, layout)).then_some(*spares)
     }
 

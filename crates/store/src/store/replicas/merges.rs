@@ -3,9 +3,9 @@
 
 use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::effects::{self, MergeStep};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Merging, RangeState, flushed_applied};
 use crate::replica::{Now, Replica, StoreFault};
 use crate::storage::engine::Engine;
@@ -53,7 +53,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return Ok(false);
         };
         Ok(flushed_applied(self.disk.engine(), state.range())?.position.index >= at
-            || planted(Canary::MergesBeforeFlush))
+            || planted(Mutant::MergesBeforeFlush))
     }
 
     /// Keeps a merge out of the log if its right half is not frozen here, because the replica could not apply it. That

@@ -3,7 +3,7 @@
 use raft::RangeId;
 
 use super::state::Verdict;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::Now;
 use crate::storage::engine::Engine;
@@ -55,7 +55,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let noted = mirror::write_removed(self.disk.engine(), range, id);
         self.fail(noted.map_err(Into::into));
         self.disk.hurry_flush();
-        if planted(Canary::MarkedBeforeFlush) {
+        if planted(Mutant::MarkedBeforeFlush) {
             self.replicas.flush_begun();
             self.replicas.mark_removed(self.disk.next_batch(), &mut self.outbox.items);
         }

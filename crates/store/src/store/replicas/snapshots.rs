@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId, SnapshotMeta};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::{History, Now, SnapshotEvent};
 use crate::storage::engine::Engine;
@@ -153,7 +153,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Adds the intent to the next log batch.
     fn intend(&mut self, range: RangeId, intent: Bytes) {
         if self.replicas.get(range).is_some_and(|replica| replica.is_installing()) {
-            if planted(Canary::TornInstall) {
+            if planted(Mutant::TornInstall) {
                 return self.outbox.snapshots.push(SnapshotEvent::IntentDurable { range });
             }
             self.outbox.items.push(LogItem::Intent(range, intent));

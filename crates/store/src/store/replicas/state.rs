@@ -9,8 +9,8 @@ use raft::{NodeId, Peer, RangeId, ReplicaId, SnapshotId, Target};
 use super::counts::RangeCounts;
 use super::removals::Removals;
 use super::unowned::UnownedSpans;
-use crate::canary::{Canary, planted};
 use crate::command::directory::Directory;
+use crate::mutant::{Mutant, planted};
 use crate::range::{Merging, RangeKind, RangeState};
 use crate::replica::{History, KeyOwners, MAX_REPLICAS, Replica, SnapshotEvent, Standing};
 use crate::storage::engine::Span;
@@ -273,7 +273,7 @@ impl Replicas {
             self.key_owners.overlapping(&history.bounds).all(|(_, other)| other == range || is_merged(other));
         // The core refuses one that is older than the data.
         history.last <= state.applied().position.index
-            || (is_free || planted(Canary::FedBeforeParent)) && !self.is_awaited(range)
+            || (is_free || planted(Mutant::FedBeforeParent)) && !self.is_awaited(range)
     }
 
     /// Reserves the keys that a snapshot replaces, until the install is over.
@@ -353,7 +353,7 @@ impl Replicas {
         if !self.has_ended(range, me, self.key_owners.lowest(range)) {
             Verdict::Keep
         } else if self.key_owners.is_reserved(range)
-            || self.is_awaited(range) && !planted(Canary::RightHalfRemovedEarly)
+            || self.is_awaited(range) && !planted(Mutant::RightHalfRemovedEarly)
         {
             self.removals.postpone(range);
             Verdict::Postpone
@@ -385,7 +385,7 @@ impl Replicas {
             && self.counts.replicas < 2 * MAX_REPLICAS
             && self.key_owners.admits(range, replica)
             && !self.removals.has(range)
-            && (!self.has_ended(range, me, replica) || planted(Canary::RemovedReplicaReturns))
+            && (!self.has_ended(range, me, replica) || planted(Mutant::RemovedReplicaReturns))
     }
 
     /// Keeps a removed replica, and all earlier ones of its range, from being created again.
@@ -401,7 +401,7 @@ impl Replicas {
         let id = self.key_owners.lowest(range);
         self.key_owners.retire(replica.state());
         self.rule_out(range, id);
-        if planted(Canary::KeysFreedBeforeMark) {
+        if planted(Mutant::KeysFreedBeforeMark) {
             self.unowned_spans.add(self.key_owners.release(range));
         }
         self.received.remove(&range);

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use raft::NodeId;
 
-use crate::canary::{Canary, planted};
 use crate::command::directory::Directory;
+use crate::mutant::{Mutant, planted};
 use crate::replica::KeyOwners;
 use crate::storage::engine::Span;
 use crate::storage::key::user_span;
@@ -72,7 +72,7 @@ fn first_piece(bounds: Bounds, owners: &KeyOwners, directory: &Directory, me: No
         let is_earlier = !end.is_empty() && bounds.contains(end);
         Bounds { start: bounds.start.clone(), end: if is_earlier { end } else { &bounds.end }.clone() }
     };
-    let next = owners.first_overlapping(&bounds).filter(|_| !planted(Canary::HeldKeysCleared));
+    let next = owners.first_overlapping(&bounds).filter(|_| !planted(Mutant::HeldKeysCleared));
     if let Some((of, range)) = next.filter(|(of, _)| of.start <= bounds.start) {
         return (until(&of.end), if owners.is_reserved(range) { Fate::Undecided } else { Fate::Owned });
     }

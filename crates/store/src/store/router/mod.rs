@@ -14,11 +14,11 @@ use bytes::Bytes;
 use raft::{NodeId, RangeId};
 
 use super::{SetBack, Store};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::Command;
 use crate::command::request::{
     Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
 };
+use crate::mutant::{Mutant, planted};
 use crate::range::GapView;
 use crate::range::etcd::Reader;
 use crate::range::{RangeKind, RangeState};
@@ -136,7 +136,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Returns the leader if a read would wait in vain here, because this node takes no commands from it now. Followers of
     /// a split cluster send such reads to the leader anyway.
     fn reads_instead(&self, request: &Request) -> Option<NodeId> {
-        if !self.throttle.is_stopped() || self.replicas.is_split() || planted(Canary::CongestedKeepsReads) {
+        if !self.throttle.is_stopped() || self.replicas.is_split() || planted(Mutant::CongestedKeepsReads) {
             return None;
         }
         let first = self.replicas.first()?;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, Target};
 
-use crate::canary::{Canary, planted};
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, Token};
 use crate::command::transaction::{Message, TxnStep};
+use crate::mutant::{Mutant, planted};
 use crate::replica::Now;
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -65,7 +65,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn take_step(&mut self, now: Now, sender: Target, message: Box<Message>) {
         if self.throttle.is_stopped()
             && matches!(message.step, TxnStep::Prepare(..))
-            && !planted(Canary::CongestedTakesLocks)
+            && !planted(Mutant::CongestedTakesLocks)
         {
             return;
         }

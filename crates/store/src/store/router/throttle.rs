@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use raft::Time;
 
-use crate::canary::{Canary, planted};
 use crate::command::request::{Call, RequestError, Token};
+use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
 
 /// The delay of a write just before writes are refused.
@@ -49,26 +49,26 @@ impl Throttle {
     }
 
     pub(crate) fn set_flushes_behind(&mut self, are_behind: bool) {
-        self.are_flushes_behind = are_behind && !planted(Canary::WritesOutrunFlushes);
+        self.are_flushes_behind = are_behind && !planted(Mutant::WritesOutrunFlushes);
     }
 
     /// Counts a write that passes.
     pub(super) fn pass(&mut self, now: Time, call: &Call, settings: &Settings) {
         self.passed_bytes += call.request.size();
-        if self.passed_bytes >= settings.sync_bytes && !planted(Canary::WritesOutrunLog) {
+        if self.passed_bytes >= settings.sync_bytes && !planted(Mutant::WritesOutrunLog) {
             self.awaits_sync_until.get_or_insert(now + settings.raft.election_timeout * SYNC_PATIENCE);
         }
     }
 
     pub(crate) fn set_has_uncounted(&mut self, has_uncounted: bool) {
-        self.has_uncounted = has_uncounted && !planted(Canary::BurstGathersOnRelease);
+        self.has_uncounted = has_uncounted && !planted(Mutant::BurstGathersOnRelease);
     }
 
     /// Notes that the log has completed a sync, while `backlog` bytes are still on their way to it. What exceeds one
     /// sync's worth counts against the writes that may pass next.
     pub(crate) fn log_synced(&mut self, backlog: usize, settings: &Settings) {
         let usual = settings.sync_bytes;
-        let excess = if planted(Canary::BacklogIgnored) { 0 } else { backlog.saturating_sub(usual) };
+        let excess = if planted(Mutant::BacklogIgnored) { 0 } else { backlog.saturating_sub(usual) };
         (self.passed_bytes, self.awaits_sync_until) = (excess.min(usual - usual / LEAST_PART), None);
     }
 
@@ -86,7 +86,7 @@ impl Throttle {
 
     /// Returns whether writes have to go through [`Throttle::delay`].
     pub(super) fn is_slowing(&self) -> bool {
-        let has_queue = !self.delayed.is_empty() && !planted(Canary::DelayedOvertaken);
+        let has_queue = !self.delayed.is_empty() && !planted(Mutant::DelayedOvertaken);
         self.congestion_percent > 0
             || self.are_flushes_behind
             || self.awaits_sync_until.is_some()
@@ -123,10 +123,10 @@ impl Throttle {
         let &(due, _) = self.delayed.front()?;
         let last = due + settings.raft.election_timeout * PATIENCE;
         if self.are_flushes_behind {
-            return (!planted(Canary::WaitsForFlushesForever)).then_some(last);
+            return (!planted(Mutant::WaitsForFlushesForever)).then_some(last);
         }
         let next = self.awaits_sync_until.map_or(due, |until| until.max(due));
-        Some(if planted(Canary::WaitsForSyncsForever) { next } else { next.min(last) })
+        Some(if planted(Mutant::WaitsForSyncsForever) { next } else { next.min(last) })
     }
 
     /// Returns the next write whose delay is over, or the refusal of one that has waited for the disk in vain.

@@ -2,9 +2,9 @@
 
 use raft::Target;
 
-use crate::canary::{Canary, planted};
 use crate::command::control::{Alive, ControlMessage};
 use crate::command::effects::SessionUse;
+use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Replica};
 use crate::storage::engine::Engine;
 use crate::storage::log_store::LogReader;
@@ -18,7 +18,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if !self.replicas.is_split() || !self.scheduler.begin_round(now.time, heartbeat) {
             return;
         }
-        if self.peers.liveness.expire(heartbeat, timeout) && !planted(Canary::QuiescentWithoutLeader) {
+        if self.peers.liveness.expire(heartbeat, timeout) && !planted(Mutant::QuiescentWithoutLeader) {
             self.unquiesce_ranges(now, None);
         }
         self.unquiesce_some(now);

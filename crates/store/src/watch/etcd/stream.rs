@@ -11,9 +11,9 @@ use raft::Time;
 
 use super::watcher::Watcher;
 use super::{Create, Demand, NO_WATCH, News, Request, Response, Settings, StreamId};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{Error, EventId, KeyRange, Revision, Revisions};
 use crate::command::request::RequestError;
+use crate::mutant::{Mutant, planted};
 use crate::types::Timestamp;
 use crate::watch::{WatchError, WatchId, Watches};
 
@@ -132,7 +132,7 @@ impl Stream {
         create.keys = KeyRange { key, end: Bytes::copy_from_slice(&create.keys.end) };
         let keys = create.keys.bounds().ok_or("mvcc: watcher range is empty")?;
         let id = self.choose_id(create.id)?;
-        let revision = current + Revision::from(planted(Canary::CreatedAhead));
+        let revision = current + Revision::from(planted(Mutant::CreatedAhead));
         let created = Response { id, revision, news: News::Created };
         if create.start != 0 && create.start < compacted {
             self.answers.extend([created, Response { id, revision: 0, news: News::Compacted(compacted) }]);
@@ -184,7 +184,7 @@ impl Stream {
     pub(super) fn tick(&mut self, current: Revision) -> bool {
         let mut is_any_due = false;
         for (id, watcher) in self.watchers.iter_mut().filter(|(_, watcher)| watcher.request.with_progress) {
-            let has_begun = current >= watcher.request.start || planted(Canary::ProgressBeforeStart);
+            let has_begun = current >= watcher.request.start || planted(Mutant::ProgressBeforeStart);
             if std::mem::replace(&mut watcher.is_quiet, true) && has_begun {
                 watcher.owed.get_or_insert(current);
                 self.due.insert(*id);
@@ -197,7 +197,7 @@ impl Stream {
     fn await_progress(&mut self, revision: Revision, is_limit: bool) {
         let behind = self.watchers.iter().filter(|(_, watcher)| watcher.covered < revision);
         let behind: BTreeSet<_> =
-            behind.map(|(id, _)| *id).filter(|_| !planted(Canary::ProgressBeforeEvents)).collect();
+            behind.map(|(id, _)| *id).filter(|_| !planted(Mutant::ProgressBeforeEvents)).collect();
         self.due.extend(&behind);
         self.progress = Some(Progress { revision, behind, is_limit });
     }
@@ -212,7 +212,7 @@ impl Stream {
             self.due.extend(self.watchers.keys());
         }
         let last_start = self.watchers.values().map(|watcher| watcher.request.start).max();
-        let last_start = last_start.map(|start| if planted(Canary::ProgressBeforeStart) { 0 } else { start });
+        let last_start = last_start.map(|start| if planted(Mutant::ProgressBeforeStart) { 0 } else { start });
         let needed = last_start.map(|start| start.max(self.reported));
         // As in etcd, there is no report without a watch, or while one waits for a future revision.
         let needed = needed.filter(|needed| *needed <= current.max(self.reported));
@@ -337,7 +337,7 @@ impl Stream {
         let news = match error {
             // Its node was behind its start, and has skipped only revisions that it does not need.
             WatchError::Refused(RequestError::TooOld { oldest, .. })
-                if start > EventId::unpacked(oldest).revision && !planted(Canary::CancelsFutureWatch) =>
+                if start > EventId::unpacked(oldest).revision && !planted(Mutant::CancelsFutureWatch) =>
             {
                 let what = "this node has skipped a part of the history to catch up";
                 self.failure = Some(RequestError::Busy { what, delay_millis: 0 }.into());

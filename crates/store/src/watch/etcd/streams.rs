@@ -7,11 +7,11 @@ use raft::Time;
 
 use super::stream::{Shared, Stream};
 use super::{Demand, Request, Response, Settings, StreamId};
-use crate::canary::{Canary, planted};
 use crate::command::etcd::{EventId, KeyRange, Revisions};
 use crate::command::request::{
     self, Changes, ChangesPage, Consistency, Limits, Query, Read, Reply, RequestError, Token, Versioned,
 };
+use crate::mutant::{Mutant, planted};
 use crate::range::RangeError;
 use crate::range::etcd::{Reader, changes_page, event_at};
 use crate::storage::engine::View;
@@ -85,7 +85,7 @@ impl Streams {
             self.shared.watches.reached(self.present());
         }
         let due = self.leaderless_due.unwrap_or(now + self.shared.settings.leaderless);
-        self.leaderless_due = (!has_leader && !planted(Canary::WatchWithoutLeader)).then_some(due);
+        self.leaderless_due = (!has_leader && !planted(Mutant::WatchWithoutLeader)).then_some(due);
         if let (Ok(()), Err(error)) = (check_served(known), check_served(self.shared.revisions)) {
             self.fail(|_| true, &error);
         }

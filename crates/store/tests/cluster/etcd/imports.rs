@@ -1,7 +1,7 @@
 //! Imports of an export.
 
-use store::canary::Canary;
 use store::command::etcd::{Command, Error, Import, KeyRange, KeyValue, Metadata, REVISION_JUMP, Revision};
+use store::mutant::Mutant;
 
 use super::{all_at, cluster, delete, grant, outcome, put, request};
 use crate::cluster::catches;
@@ -93,7 +93,7 @@ fn a_damaged_export_is_refused() {
 
 #[test]
 fn imported_leases_get_their_whole_ttl_after_a_long_import() {
-    catches(Canary::ExpiryIgnoresRenewal, || {
+    catches(Mutant::ExpiryIgnoresRenewal, || {
         let mut world = cluster();
         let [rest @ .., end] = steps();
         rest.into_iter().for_each(|step| _ = world.run(step));

@@ -1,8 +1,8 @@
 //! Owners, limits, and ids that are used again.
 
-use store::canary::Canary;
 use store::command::etcd::{Command, Error, Response};
 use store::command::request::{Requester, Token};
+use store::mutant::Mutant;
 use store::types::Owner;
 
 use super::{cluster, cluster_with, grant, outcome, put_on, request};
@@ -43,7 +43,7 @@ fn the_keep_alives_of_another_caller_do_not_prolong_a_lease() {
 
 #[test]
 fn a_lease_gets_no_more_keys_than_its_end_can_delete() {
-    catches(Canary::LeaseTooLarge, || {
+    catches(Mutant::LeaseTooLarge, || {
         let mut world = cluster_with(|settings| settings.limits.entry_bytes = 2_000);
         world.run(grant(1));
         let refused = (0..50).find_map(|key| world.etcd(put_on(1, &format!("{key:050}"), "v")).err());
@@ -67,7 +67,7 @@ fn the_numbers_of_leases_and_of_their_keys_are_limited() {
 
 #[test]
 fn a_lease_does_not_inherit_the_timer_of_an_earlier_one_with_its_id() {
-    catches(Canary::ExpiryIgnoresRenewal, || {
+    catches(Mutant::ExpiryIgnoresRenewal, || {
         let mut world = cluster();
         world.run(grant(1));
         world.pass_millis(1_980);

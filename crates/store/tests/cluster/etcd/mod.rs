@@ -9,11 +9,11 @@ mod watches;
 
 use std::time::Duration;
 
-use store::canary::Canary;
 use store::command::etcd::{
     Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
 };
 use store::command::request::{self, Reply, Request, RequestError};
+use store::mutant::Mutant;
 use store::range::GapView;
 use store::range::etcd::Reader;
 use store::replica::Settings;
@@ -123,7 +123,7 @@ fn the_keyspace_waits_for_the_upgrade_of_all_members() {
 
 #[test]
 fn a_follower_of_the_system_range_takes_no_commands_of_etcd_while_its_engine_is_overrun() {
-    catches(Canary::OverrunTakesEtcd, || {
+    catches(Mutant::OverrunTakesEtcd, || {
         let mut world = World::split_at(["m"]);
         world.settle();
         let leader = world.leader().unwrap();

@@ -1,8 +1,8 @@
 //! Reads in pages and chunks, their limits, and reads during a snapshot install or a partition.
 
-use store::canary::Canary;
 use store::command::etcd::{Command, Error, KeyRange, Operation, Range, Txn};
 use store::command::request::{Consistency, Request};
+use store::mutant::Mutant;
 use store::range::etcd::Counts;
 use store::types::ClusterVersion;
 
@@ -89,7 +89,7 @@ fn a_write_may_pass_more_deleted_keys_than_existing_ones() {
 
 #[test]
 fn no_reader_shows_a_part_of_a_snapshot() {
-    catches(Canary::ViewDuringInstall, || {
+    catches(Mutant::ViewDuringInstall, || {
         let mut world = filled(cluster());
         let lagging = (world.leader().unwrap() + 1) % 3;
         world.settle();
@@ -125,14 +125,14 @@ fn assert_no_answer_from_a_minority(asked: Request, is_follower: bool) {
 
 #[test]
 fn reads_do_not_rely_on_the_lease_of_the_leader() {
-    catches(Canary::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, false));
-    catches(Canary::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, true));
+    catches(Mutant::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, false));
+    catches(Mutant::CatchesUpByLease, || assert_no_answer_from_a_minority(Request::CatchUp, true));
 }
 
 #[test]
 fn commands_that_change_nothing_do_not_rely_on_the_lease_of_the_leader() {
-    catches(Canary::EtcdReplyByLease, || {
+    catches(Mutant::EtcdReplyByLease, || {
         assert_no_answer_from_a_minority(request(delete(only("none"))), false)
     });
-    catches(Canary::EtcdReplyByLease, || assert_no_answer_from_a_minority(request(Command::Leases), false));
+    catches(Mutant::EtcdReplyByLease, || assert_no_answer_from_a_minority(request(Command::Leases), false));
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use store::canary::Canary;
 use store::command::etcd::{Command, Import, KeyRange, MAX_REQUEST_BYTES, Operation, Txn};
 use store::command::request::RequestError;
+use store::mutant::Mutant;
 use store::range::RangeError;
 use store::range::etcd::Event;
 use store::watch::WatchError;
@@ -128,7 +128,7 @@ fn each_delete_in_a_revision_reports_the_key_before_that_revision() {
 
 #[test]
 fn no_event_is_sent_without_the_value_before_it() {
-    catches(Canary::PreviousFromLaterView, || {
+    catches(Mutant::PreviousFromLaterView, || {
         let mut serving = Serving::new(|settings| settings.watches.total_bytes = 1_000);
         let before = "v".repeat(2_000);
         serving.world.run(put("k", &before));
@@ -148,7 +148,7 @@ fn no_event_is_sent_without_the_value_before_it() {
 
 #[test]
 fn a_stream_that_requires_a_leader_ends_without_one() {
-    catches(Canary::WatchWithoutLeader, || {
+    catches(Mutant::WatchWithoutLeader, || {
         let mut serving = Serving::new(|settings| settings.leaderless = Duration::from_millis(600));
         let [requiring, patient] = [true, false].map(|requires| serving.open(requires, [all_keys()]));
         isolate(&mut serving.world, serving.at);
@@ -162,7 +162,7 @@ fn a_stream_that_requires_a_leader_ends_without_one() {
 
 #[test]
 fn a_watch_ahead_of_its_node_is_not_compacted_by_a_snapshot() {
-    catches(Canary::CancelsFutureWatch, || {
+    catches(Mutant::CancelsFutureWatch, || {
         let mut serving = Serving::new(|_| {});
         isolate(&mut serving.world, serving.at);
         let last = (0..100).map(|_| serving.world.run(put("k", "v"))).max().unwrap();

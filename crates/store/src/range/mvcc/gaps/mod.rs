@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use self::list::List;
 use self::runs::Run;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{Batch, Change, View};
 use crate::storage::key::etcd::INDEX_PREFIX;
 use crate::storage::key::{DecodeError, after_versions, filter_prefix, split_version};
@@ -69,7 +69,7 @@ impl Gaps {
 
     /// Takes the keys that a batch writes out of the gaps. Removals of garbage change no gap.
     pub(crate) fn applied(&mut self, batch: &Batch) {
-        for change in batch.changes.iter().filter(|_| !planted(Canary::GapHidesWrite)) {
+        for change in batch.changes.iter().filter(|_| !planted(Mutant::GapHidesWrite)) {
             if let Change::Put { key, .. } = change
                 && let Some(index) = list::containing(self.list.gaps(), key)
             {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::Hint;
 use super::list::{Gap, List, containing, overlapping};
 use super::runs::Runs;
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::storage::engine::{Cursor, EngineError, Span, View};
 use crate::types::Timestamp;
 
@@ -66,7 +66,7 @@ struct Scan<'a> {
 
 impl<'a> Scan<'a> {
     fn may_skip(&self, gap: &Gap) -> bool {
-        gap.deleted <= self.at || planted(Canary::GapHidesOlderValue)
+        gap.deleted <= self.at || planted(Mutant::GapHidesOlderValue)
     }
 
     /// Skips the gaps that follow each other from `key` on, if there are any, and returns their end.

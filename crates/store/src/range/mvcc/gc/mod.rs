@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{RangeId, Time};
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::state::codec;
 use crate::range::{RangeState, StateError};
 use crate::storage::engine::{Engine, View};
@@ -33,7 +33,7 @@ pub const LEAST_RETENTION: Duration = Duration::from_secs(60);
 #[must_use]
 pub fn wanted_threshold(ages: &Ages, now: Time, retention: Duration) -> Option<Timestamp> {
     let retention =
-        if planted(Canary::RetentionIgnored) { retention / 60 } else { retention.max(LEAST_RETENTION) };
+        if planted(Mutant::RetentionIgnored) { retention / 60 } else { retention.max(LEAST_RETENTION) };
     ages.older_than(now, retention)
 }
 
@@ -55,16 +55,16 @@ pub(crate) fn compaction_threshold<E: Engine>(
     let stored = engine.read_persisted(&local(range, Local::Descriptor))?;
     let flushed = codec::decode_descriptor_or_whole(range, stored)?;
     // A crash could undo a merge, and bring back the right half with a lower threshold.
-    if flushed.epoch != state.descriptor().epoch && !planted(Canary::DropsBeforeMergeFlushed) {
+    if flushed.epoch != state.descriptor().epoch && !planted(Mutant::DropsBeforeMergeFlushed) {
         return Ok(None);
     }
-    let threshold = if planted(Canary::DropsBeforeFlush) {
+    let threshold = if planted(Mutant::DropsBeforeFlush) {
         state.gc_threshold()
     } else {
         flushed_threshold(engine, range)?
     };
     // An old lock can still become a version below the threshold, and shadow one that a view needs.
-    let locks = state.locks().iter().filter(|_| !planted(Canary::DropsBelowLock));
+    let locks = state.locks().iter().filter(|_| !planted(Mutant::DropsBelowLock));
     Ok(Some(locks.map(|lock| lock.written_at).fold(threshold, Timestamp::min)))
 }
 
@@ -80,8 +80,8 @@ fn decode_threshold(stored: Option<Bytes>) -> Result<Timestamp, StateError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::canary::Planted;
     use crate::command::transaction::{Lock, Priority};
+    use crate::mutant::Planted;
     use crate::range::state::Descriptor;
     use crate::storage::engine::Batch;
     use crate::storage::memory::MemoryEngine;
@@ -110,10 +110,10 @@ mod tests {
     }
 
     /// Returns the threshold for compactions, without and with a planted bug.
-    fn thresholds(engine: &MemoryEngine, canary: Canary) -> [Option<u64>; 2] {
+    fn thresholds(engine: &MemoryEngine, mutant: Mutant) -> [Option<u64>; 2] {
         let state = RangeState::load(&engine.view(), RANGE, ClusterVersion::NEWEST).unwrap();
-        [None, Some(canary)].map(|canary| {
-            let _planted = Planted::new(canary);
+        [None, Some(mutant)].map(|mutant| {
+            let _planted = Planted::new(mutant);
             compaction_threshold(engine, &state).unwrap().map(|threshold| threshold.0)
         })
     }
@@ -122,9 +122,9 @@ mod tests {
     fn compactions_wait_until_a_merge_is_flushed() {
         let engine = engine();
         set_bounds(&engine, 6, "z");
-        assert_eq!(thresholds(&engine, Canary::DropsBeforeMergeFlushed), [None, Some(9)]);
+        assert_eq!(thresholds(&engine, Mutant::DropsBeforeMergeFlushed), [None, Some(9)]);
         engine.flush().unwrap();
-        assert_eq!(thresholds(&engine, Canary::DropsBeforeMergeFlushed), [Some(9); 2]);
+        assert_eq!(thresholds(&engine, Mutant::DropsBeforeMergeFlushed), [Some(9); 2]);
     }
 
     #[test]
@@ -134,6 +134,6 @@ mod tests {
             (Priority { age: transaction, id: 1 }, Default::default());
         let lock = Lock { transaction, anchor, priority, written_at, accesses, changes };
         write(&engine, Local::Lock(transaction), codec::encode_lock(&lock));
-        assert_eq!(thresholds(&engine, Canary::DropsBelowLock), [Some(4), Some(9)]);
+        assert_eq!(thresholds(&engine, Mutant::DropsBelowLock), [Some(4), Some(9)]);
     }
 }

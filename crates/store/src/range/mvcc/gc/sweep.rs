@@ -1,7 +1,7 @@
 //! Sweeps, which remove garbage. Unlike a compaction filter, a sweep sees all levels of the engine, so it may drop
 //! tombstones.
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::{StateError, effort};
 use crate::storage::engine::{Batch, Cursor, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::key::{decode_value, seek_version, split_version};
@@ -80,7 +80,7 @@ pub fn gc_batch<V: View>(
             let size = (key.len() + stored.len()) as u64;
             let is_tombstone = decode_value(stored)?.is_none();
             // Older versions are still ahead. Whether all of them are dropped is known only at the end of the key.
-            let older_possible = !planted(Canary::GarbageResurrects);
+            let older_possible = !planted(Mutant::GarbageResurrects);
             if is_garbage(newer, version, is_tombstone, flushed_threshold, older_possible) {
                 batch.delete(key.to_vec());
                 removed += effort(stored.len());

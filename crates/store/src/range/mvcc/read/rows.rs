@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use crate::canary::{Canary, planted};
+use crate::mutant::{Mutant, planted};
 use crate::range::{ReadBudget, StateError};
 use crate::storage::engine::{Cursor, STEPS_BEFORE_SEEK, Span, View};
 use crate::storage::key::{after_versions, decode_ttl, decode_value, seek_version, split_version, user_key};
@@ -107,7 +107,7 @@ pub(crate) enum Changed {
 
 /// Returns whether a version counts as a change after `since`. A tombstone does.
 pub(super) fn is_change(version: Timestamp, has_value: bool, since: Timestamp) -> bool {
-    version > since && (has_value || !planted(Canary::DeletionIsNoChange))
+    version > since && (has_value || !planted(Mutant::DeletionIsNoChange))
 }
 
 /// Finds the first key in `span` that was set or deleted after `since`, which must not be below the GC threshold. Adds

@@ -1,0 +1,15 @@
+//! Bugs that can be planted, one at a time, for the simulation to catch. Without the feature `mutant`, none of them
+//! exists in the binary.
+
+mutants::mutants! {
+    /// A step of a build does not test that its rows are unchanged, so the entry of a deleted row stays.
+    BuildDoesNotTestRows,
+    /// A step of a build does not test its progress, so two gateways count the same rows.
+    BuildIgnoresProgress,
+    /// Groups are built from the present rows, so that an insert counts twice.
+    GroupsAreBuiltFromPresent,
+    /// A build is published although a writer has reported a violation.
+    BuildIgnoresViolation,
+}
+
+mutants::planting!();

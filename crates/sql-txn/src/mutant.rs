@@ -1,0 +1,75 @@
+//! Bugs that can be planted, one at a time, for the simulation to catch. Without the feature `mutant`, none of them
+//! exists in the binary.
+
+mutants::mutants! {
+    /// A commit does not test the version of the catalog.
+    CommitIgnoresVersion,
+    /// The first read does not check the version of the catalog.
+    ReadIgnoresVersion,
+    /// A transaction that starts over uses the newest catalog, and not that of its snapshot.
+    OldSnapshotUsesNewestCatalog,
+    /// A transaction shares a read of the version that was sent before it asked.
+    SharesEarlierProbe,
+    /// The snapshot is moved back to a time before the value of the first read was written.
+    SnapshotPrecedesRead,
+    /// A commit whose outcome is unknown counts as a conflict.
+    UnknownOutcomeIsReplayed,
+    /// A commit does not test the keys that were assumed to be absent.
+    AssumptionIsNotTested,
+    /// A commit does not test that the parents of its rows exist.
+    ParentIsNotTested,
+    /// Rolling back to a savepoint forgets the reads.
+    RollbackForgetsReads,
+    /// A scan counts only the keys that it found as read.
+    ScanIgnoresGaps,
+    /// Two spans that were read are merged into the first.
+    CoarseningLosesReads,
+    /// A block of a counter is taken without a condition.
+    BlockIsTakenBlindly,
+    /// The key of a sequence is written without a condition.
+    SequenceIsWrittenBlindly,
+    /// Spare values of a sequence are handed out after another gateway has drawn later ones.
+    OvertakenSparesAreUsed,
+    /// A request gets a spare value on the strength of a read that was sent before it came.
+    LatecomerGetsSpare,
+    /// Spare values are returned without a condition.
+    SparesAreReturnedBlindly,
+    /// The unused values of a statement are taken back after later ones were handed out.
+    OvertakenRunIsTakenBack,
+    /// A statement uses values that an earlier one of its transaction has left over.
+    StatementUsesOldValues,
+    /// A repair in another cluster counts as one in this cluster.
+    NewClusterIsNotNoticed,
+    /// A repair from before an import counts as one of the imported data.
+    ImportIsNotNoticed,
+    /// A repair does not look at the stored keys and rows.
+    RepairIgnoresRows,
+    /// A repair does not skip the values that were handed out in the lost time.
+    RepairHasNoMargin,
+    /// A writer does not wait for the lock of a large commit.
+    WriterIgnoresLock,
+    /// A large commit does not validate its reads.
+    ReadsAreNotValidated,
+    /// A large commit does not lock the tables that it has only read.
+    ReadTableIsNotLocked,
+    /// A locked table is read at the snapshot, and not at the timestamp of its lock.
+    LockedTableIsReadInPresent,
+    /// A chunk is applied without a condition.
+    ChunkIsAppliedTwice,
+    /// A large commit is decided although it was aborted.
+    AbortedCommitIsDecided,
+    /// A commit tests nothing where it should test the barrier.
+    CommitIgnoresBarrier,
+    /// The barrier is raised after the commit of a schema change.
+    BarrierIsRaisedLate,
+    /// The first read does not look at the barrier that comes with it.
+    ReadIgnoresBarrier,
+    /// A slot of a group is written without a condition.
+    SlotIsWrittenBlindly,
+    /// A load replaces a table in which rows have appeared.
+    LoadReplacesRows,
+    /// A write is sent without a condition that asks the clock.
+    WriteSkipsClock,
+}
+
+mutants::planting!();
