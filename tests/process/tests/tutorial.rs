@@ -55,8 +55,6 @@ fn steps(page: &str) -> Vec<Step> {
     let mut steps = Vec::new();
     for block in page.split("```").skip(1).step_by(2) {
         match block.split_once('\n').unwrap() {
-            // The programs of this build take the place of installed ones.
-            ("sh", script) if script.starts_with("cargo install") => {}
             ("sh", script) => steps.push(Step { command: script.to_owned(), shown: Vec::new() }),
             ("console", session) => steps.extend(format!("\n{session}").split("\n$ ").skip(1).map(step)),
             (language, _) => panic!("cannot run a block of {language:?}"),
