@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::NodeState;
-use recovery::recovery::{Assessment, assess};
+use recovery::recovery::Assessment;
 
 use crate::channel::Dialer;
 use crate::failure::Failure;
@@ -21,7 +21,7 @@ pub struct Survivors {
 /// Surveys the disks of some nodes, and judges them.
 pub async fn assess(nodes: &[Founder]) -> Result<Assessment, Failure> {
     let surveys = try_join_all(nodes.iter().map(Founder::survey)).await?;
-    assess(&surveys).map_err(|error| Failure::Refused(error.to_string()))
+    recovery::recovery::assess(&surveys).map_err(|error| Failure::Refused(error.to_string()))
 }
 
 impl Survivors {
