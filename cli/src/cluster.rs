@@ -242,7 +242,8 @@ fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgre
             progress.replicas.max(progress.ranges_behind)
         );
     }
-    let millis = newest.map_or(0, |newest| (newest >> 18).saturating_sub(answer.applied_timestamp >> 18));
+    let applied = keys::Timestamp(answer.applied_timestamp).millis();
+    let millis = newest.map_or(0, |newest| keys::Timestamp(newest).millis().saturating_sub(applied));
     format!("{millis} ms")
 }
 

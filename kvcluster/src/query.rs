@@ -196,7 +196,7 @@ impl Scan {
     #[must_use]
     pub fn prefix(prefix: impl Into<Bytes>) -> Self {
         let start = prefix.into();
-        let end = prefix_end(&start);
+        let end = Bytes::from(keys::prefix_end(&start));
         Self { start, end, ..Self::default() }
     }
 
@@ -238,27 +238,5 @@ impl Scan {
             consistency: consistency.to_proto(),
             keyspace: String::new(),
         }
-    }
-}
-
-/// Returns the end (exclusive) of the range of all keys that begin with a prefix. It is empty if that range includes
-/// the last key.
-fn prefix_end(prefix: &[u8]) -> Bytes {
-    let kept = prefix.iter().rposition(|&byte| byte != u8::MAX).map_or(0, |last| last + 1);
-    let mut end = prefix[..kept].to_vec();
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    end.into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn prefixes_become_ranges() {
-        let ends = [&b"ab"[..], b"a\xff", b"a\xff\xff", b"\xff\xff", b""].map(prefix_end);
-        assert_eq!(ends, [&b"ac"[..], b"b", b"b", b"", b""].map(Bytes::from_static));
     }
 }

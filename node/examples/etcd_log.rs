@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use node::log_store::{DiskLogStore, LogSettings};
 use raft::{Entry, LogIndex, Payload};
 use serde_json::{Value, json};
+use storage::FIRST_RANGE;
+use storage::log_store::{LogReader, LogStore};
 use store::command::effects::{Body, decode};
 use store::command::etcd::{Change, Update};
-use store::storage::log_store::{LogReader, LogStore};
-use store::types::FIRST_RANGE;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let data = PathBuf::from(std::env::args_os().nth(1).ok_or("usage: etcd_log DATA_DIR")?);

@@ -218,7 +218,8 @@ pub(crate) fn status(detail: ErrorDetail) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use store::types::{ClusterVersion, Timestamp};
+    use keys::Timestamp;
+    use store::types::ClusterVersion;
 
     #[test]
     fn every_error_has_its_kind_and_code() {

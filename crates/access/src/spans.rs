@@ -42,6 +42,5 @@ impl Spans {
 }
 
 fn end_of(prefix: &[u8]) -> Option<Vec<u8>> {
-    let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
-    Some([&prefix[..last], &[prefix[last] + 1]].concat())
+    Some(keys::prefix_end(prefix)).filter(|end| !end.is_empty())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use recovery::time;
+use keys::Timestamp;
 
 use crate::lineage::Lineage;
 use crate::storage::Storage;
@@ -20,7 +20,7 @@ impl Time {
     /// Returns the time of a timestamp, which may be ahead of the clocks.
     #[must_use]
     pub fn of(timestamp: u64) -> Self {
-        Self(time::millis(timestamp))
+        Self(Timestamp(timestamp).millis())
     }
 }
 
@@ -89,7 +89,8 @@ impl<'a> Branch<'a> {
         });
         for (timestamp, wall_millis) in [(before, base.wall_millis)].into_iter().chain(ends) {
             if wall_millis >= millis {
-                let found = if wall_millis == millis { timestamp } else { time::last_timestamp(millis) };
+                let found =
+                    if wall_millis == millis { timestamp } else { Timestamp::last_of_millis(millis).0 };
                 return (millis >= base.wall_millis).then(|| found.min(timestamp).max(before));
             }
             before = timestamp;

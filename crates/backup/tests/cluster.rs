@@ -8,11 +8,12 @@ use backup::storage::Storage;
 use backup::worker::{About, Cluster, Options, Page, Worker};
 use backup::{Error, Time};
 use bytes::Bytes;
+use keys::Timestamp;
 use proto::admin::v1::{Bookmark, DescribeEtcdResponse, EtcdPage, KeySpan, Origin, ReadEtcdChangesResponse};
 use proto::backup::v1::{Row, SplitKey};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use recovery::{Keys as _, time};
+use recovery::Keys as _;
 
 use crate::Keys;
 use crate::bucket::Faults;
@@ -56,7 +57,7 @@ impl State {
     }
 
     fn tick(&mut self) -> u64 {
-        self.clock = (self.clock + 1).max(time::last_timestamp(self.wall_millis - 1) + 1);
+        self.clock = (self.clock + 1).max(Timestamp::last_of_millis(self.wall_millis - 1).0 + 1);
         self.clock
     }
 
@@ -76,8 +77,9 @@ impl State {
         }
         let held =
             self.bookmarks.iter().map(|bookmark| bookmark.timestamp).chain(self.holds.values().copied());
-        self.threshold =
-            self.threshold.max(held.fold(time::last_timestamp(self.wall_millis - RETENTION), u64::min));
+        self.threshold = self
+            .threshold
+            .max(held.fold(Timestamp::last_of_millis(self.wall_millis - RETENTION).0, u64::min));
     }
 
     fn check_kept(&self, timestamp: u64) -> Result<(), Error> {

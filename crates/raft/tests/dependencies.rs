@@ -8,11 +8,13 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 /// The folders of the crates that must stay deterministic.
-const GUARDED: [&str; 6] = [
+const GUARDED: [&str; 8] = [
+    "crates/keys",
     "crates/mutants",
     "crates/placement",
     "crates/operator-plan",
     "crates/raft",
+    "crates/storage",
     "crates/store",
     "tests/sim",
 ];

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use keys::Timestamp;
 use proto::admin::v1::{CopyId, FoundingPlan, KeySpan};
 use proto::backup::v1::Row;
 use recovery::{Keys, plan};
+use storage::engine::{Batch, Engine};
+use storage::key::{encode_value, user_span, version};
+use storage::log_store::LogReader;
 use store::range::RangeState;
-use store::storage::engine::{Batch, Engine};
-use store::storage::key::{encode_value, user_span, version};
-use store::storage::log_store::LogReader;
-use store::types::Timestamp;
 
 use crate::mutant::{Mutant, planted};
 use crate::replay::replicas;

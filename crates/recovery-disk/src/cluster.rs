@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, LOWEST_KEY, Timestamp};
 use prost::Message;
 use proto::admin::v1::{Founder, FoundingPlan, KeySpan, PlannedRange};
 use raft::{ClusterId, Configuration, DiskId, MemberRole, NodeId};
 use recovery::plan::{self, InvalidPlan};
+use storage::engine::Engine;
+use storage::log_store::LogStore;
 use store::command::etcd::MAX_FIRST_REVISION;
 use store::range::{NewCluster, NewRange};
-use store::storage::engine::Engine;
-use store::storage::log_store::LogStore;
-use store::types::{Bounds, LOWEST_KEY, Timestamp};
 
 use crate::{Error, etcd, layout};
 

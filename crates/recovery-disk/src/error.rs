@@ -1,11 +1,11 @@
 //! Why a step has failed.
 
 use recovery::plan::InvalidPlan;
+use storage::engine::EngineError;
+use storage::log_store::LogStoreError;
 use store::range::etcd::Failure;
 use store::range::{ApplyError, StateError};
 use store::replica::StoreFault;
-use store::storage::engine::EngineError;
-use store::storage::log_store::LogStoreError;
 use thiserror::Error;
 
 /// Why a step has failed.

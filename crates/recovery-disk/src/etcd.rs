@@ -6,16 +6,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use proto::admin::v1::{DescribeEtcdResponse, EtcdPage, FoundingPlan, ReadEtcdChangesResponse};
 use proto::backup::v1::{EtcdLease, EtcdValue, Row};
 use recovery::Digest;
 use recovery::etcd::Item;
+use storage::engine::{Batch, Cursor, Engine, Span, View};
+use storage::key::{Tag, decode_value, decode_version, encode_value, version};
 use store::command::etcd::{Grant, KeyRange, KeyValue, Metadata, NO_LEASE, REVISION_JUMP, Revision};
 use store::range::StateError;
 use store::range::etcd::{Failure, NewKeyspace, Reader};
-use store::storage::engine::{Batch, Cursor, Engine, Span, View};
-use store::storage::key::{Tag, decode_value, decode_version, encode_value, version};
-use store::types::{Owner, Timestamp};
+use store::types::Owner;
 
 use crate::Error;
 

@@ -1,13 +1,13 @@
 //! Adds the rows of a backup to an engine that no store runs on. So nothing is swept, no version is sought before the next
 //! flush, and rows may come in any order.
 
+use keys::Timestamp;
 use proto::admin::v1::{FoundingPlan, KeySpan};
 use proto::backup::v1::Row;
 use recovery::{Digest, plan};
+use storage::engine::{Batch, Cursor, Engine, View};
+use storage::key::{decode_value, decode_version, encode_value, user_span, version};
 use store::range::StateError;
-use store::storage::engine::{Batch, Cursor, Engine, View};
-use store::storage::key::{decode_value, decode_version, encode_value, user_span, version};
-use store::types::Timestamp;
 
 use crate::Error;
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use keys::Timestamp;
 use raft::{Configuration, Entry, LogIndex, LogPosition, Payload, RangeId};
+use storage::engine::{Batch, View};
+use storage::log_store::{LogReader, StoredReplica};
 use store::command::effects::{self, Body, MergeStep};
 use store::range::{ApplyError, Merging, RangeState, apply};
-use store::storage::engine::{Batch, View};
-use store::storage::log_store::{LogReader, StoredReplica};
-use store::types::{ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::Error;
 use crate::mutant::{Mutant, planted};

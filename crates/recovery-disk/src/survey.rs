@@ -1,16 +1,16 @@
 //! Reports what a disk holds.
 
 use bytes::Bytes;
+use keys::LOWEST_KEY;
 use prost::Message;
 use proto::admin::v1 as pb;
 use raft::{Configuration, LogIndex, LogPosition, NodeId};
+use storage::engine::{Engine, View};
+use storage::key::user_span;
+use storage::log_store::LogReader;
+use storage::table::behind;
 use store::command::transaction::{Commit, Lock};
 use store::range::{Merging, RangeState};
-use store::storage::engine::{Engine, View};
-use store::storage::key::user_span;
-use store::storage::log_store::LogReader;
-use store::storage::table::behind;
-use store::types::LOWEST_KEY;
 
 use crate::replay::{Replica, replicas};
 use crate::{Error, etcd, layout};

@@ -8,7 +8,6 @@
 //!   digest    a hash of rows that does not depend on their order
 //!   etcd      the etcd keyspace as rows
 //!   keys      spans of keys
-//!   time      timestamps and wall time
 //! ```
 
 mod digest;
@@ -18,7 +17,6 @@ pub mod mutant;
 pub mod plan;
 pub mod recovery;
 pub mod restore;
-pub mod time;
 
 pub use digest::Digest;
 pub use keys::Keys;

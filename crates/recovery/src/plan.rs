@@ -1,10 +1,10 @@
 //! What the plans of restores and recoveries have in common.
 
+use keys::Timestamp;
 use proto::admin::v1::{FoundingPlan, KeySpan, PlannedRange};
 use thiserror::Error;
 
 use crate::mutant::{Mutant, planted};
-use crate::time;
 
 /// How far the clock opens above the old cluster's, in milliseconds. That may have run on unseen.
 const CLOCK_MARGIN: u64 = 60_000;
@@ -38,9 +38,9 @@ pub enum InvalidPlan {
 impl Beginning {
     /// Returns the first timestamp of the new cluster. `shown` is the highest one in its source.
     pub(crate) fn opening(&self, shown: u64) -> u64 {
-        let above = time::millis(shown.max(self.clock_above)) + CLOCK_MARGIN;
+        let above = Timestamp(shown.max(self.clock_above)).millis() + CLOCK_MARGIN;
         let above = if planted(Mutant::ClockOpensLow) { 0 } else { above };
-        time::last_timestamp(self.wall_millis.max(above))
+        Timestamp::last_of_millis(self.wall_millis.max(above)).0
     }
 }
 
@@ -89,7 +89,7 @@ pub fn check(plan: &FoundingPlan) -> Result<(), InvalidPlan> {
         "its ranges are not in the order of their keys"
     } else if !ranges.iter().all(has_voters) {
         "the voters of a range are not members, in the order of their ids"
-    } else if time::millis(plan.opening) > origin.wall_millis.saturating_add(FURTHEST_OPENING) {
+    } else if Timestamp(plan.opening).millis() > origin.wall_millis.saturating_add(FURTHEST_OPENING) {
         return Err(InvalidPlan::FarFuture(plan.opening));
     } else {
         return Ok(());

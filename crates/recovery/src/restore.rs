@@ -75,15 +75,16 @@ fn odd_part(nodes: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use keys::Timestamp;
+
     use super::*;
-    use crate::time;
 
     fn planned(nodes: u64, replication: u32, clock_above: u64) -> Result<FoundingPlan, InvalidPlan> {
         let range =
             |start: &'static str| PlannedRange { start: start.into(), bytes: 9, ..Default::default() };
         let source = Source {
             origin: Origin::default(),
-            highest_timestamp: time::last_timestamp(500_000),
+            highest_timestamp: Timestamp::last_of_millis(500_000).0,
             etcd_revision: 0,
             ranges: ["", "b", "c", "d"].map(range).into(),
             layout: Layout { replication, ..Layout::default() },
@@ -109,8 +110,9 @@ mod tests {
 
     #[test]
     fn the_clock_opens_a_minute_above_the_old_one() {
-        let opening =
-            |above| planned(1, 0, time::last_timestamp(above)).map(|plan| time::millis(plan.opening));
+        let opening = |above| {
+            planned(1, 0, Timestamp::last_of_millis(above).0).map(|plan| Timestamp(plan.opening).millis())
+        };
         assert_eq!(opening(0), Ok(560_000));
         assert_eq!(opening(700_000), Ok(760_000));
         assert!(matches!(opening(1 << 44), Err(InvalidPlan::FarFuture(_))));

@@ -142,17 +142,6 @@ pub fn violation(table: Oid, build: Oid) -> Bytes {
     storage_prefix(table, build).into()
 }
 
-/// Returns the first key after all keys with this prefix, which must have a byte below `0xff`.
-#[must_use]
-pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
-    let mut end = prefix.to_vec();
-    while end.pop_if(|last| *last == u8::MAX).is_some() {}
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    end
-}
-
 /// Returns the key and the value that a row has in an index. The row has a value for each of [`Table::row_columns`].
 ///
 /// In the primary index, the value is the whole row, with the columns of its key. A unique index has the primary key

@@ -109,7 +109,6 @@ fn keys_keep_their_layout() {
     assert_eq!(keys::sequence(0x4001), b"\xffsql/s\0\0\x40\x01"[..]);
     assert_eq!(keys::gateway(7), b"\xffsql/g\0\0\0\0\0\0\0\x07"[..]);
     assert_eq!(keys::job(&keys::table_prefix(0x4001)), b"\xffsql/j\xffsql/t\0\0\x40\x01"[..]);
-    assert_eq!(keys::prefix_end(b"a\xff\xff"), b"b");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Spans of keys.
 
 use bytes::Bytes;
-use sql_catalog::keys::prefix_end;
+use keys::prefix_end;
 
 /// The keys from `start` (inclusive) to `end` (exclusive).
 #[derive(Clone, PartialEq, Eq, Debug)]

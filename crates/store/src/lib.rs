@@ -13,8 +13,7 @@
 //!   range            one range without Raft: evaluation on the leader, application everywhere, MVCC, sessions
 //!   command          requests, their effects in the log, locks, the directory, control messages
 //!   mutant           planted bugs that the simulator must catch
-//!   storage          the traits of the data engine and the log store, keys, in-memory models
-//!   types            timestamps, bounds, cluster versions, and the encoding of basic values
+//!   types            clocks, cluster versions, and the encoding of basic values
 //! ```
 
 pub mod command;
@@ -23,7 +22,6 @@ pub mod range;
 pub mod replica;
 pub mod snapshot;
 pub mod snapshot_worker;
-pub mod storage;
 pub mod store;
 pub mod types;
 pub mod watch;

@@ -1,6 +1,6 @@
 //! Planted bugs that the simulator must catch, one at a time. They exist only in builds with the feature `mutant`.
 
-use crate::storage::engine::Batch;
+use storage::engine::Batch;
 
 mutants::mutants! {
     /// A failed condition is reported at once, although the effects that it depends on may be lost.

@@ -3,8 +3,10 @@
 use std::fmt::Write;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, NodeId, RangeId, ReplicaId, Term};
+use storage::Ttl;
 use store::command::bookmark::Bookmark;
 use store::command::directory::{Description, Seat};
 use store::command::effects::{
@@ -16,7 +18,7 @@ use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 use store::command::request::WriteOutcome;
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
 use store::types::codec::Malformed;
-use store::types::{Bounds, ClusterVersion, Owner, Timestamp, Ttl};
+use store::types::{ClusterVersion, Owner};
 
 /// Numbers of every encoded length.
 fn number() -> impl Strategy<Value = u64> {

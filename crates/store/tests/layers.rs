@@ -4,18 +4,8 @@ use std::fs;
 use std::path::Path;
 
 /// The modules of `lib.rs`, from the bottom to the top.
-const LAYERS: [&str; 10] = [
-    "types",
-    "storage",
-    "mutant",
-    "command",
-    "range",
-    "snapshot",
-    "replica",
-    "store",
-    "snapshot_worker",
-    "watch",
-];
+const LAYERS: [&str; 9] =
+    ["types", "mutant", "command", "range", "snapshot", "replica", "store", "snapshot_worker", "watch"];
 
 fn level(module: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| *layer == module)

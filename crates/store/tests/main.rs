@@ -4,6 +4,5 @@
 
 mod cluster;
 mod effects;
-mod key;
 mod layers;
 mod manifest;

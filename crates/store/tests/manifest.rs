@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, RangeId, SnapshotMeta, Term};
+use storage::key::{Local, local, version};
 use store::snapshot::Manifest;
 use store::snapshot::manifest::{FORMAT, ManifestError, SnapshotTable, Table, snapshot_id};
-use store::storage::key::{Local, local, version};
-use store::types::Timestamp;
 use store::types::codec::Malformed;
 
 const RANGE: RangeId = RangeId(7);

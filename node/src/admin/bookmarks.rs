@@ -1,10 +1,10 @@
 //! The `Bookmarks` service.
 
+use keys::Timestamp;
 use proto::admin::v1 as pb;
 use proto::admin::v1::bookmarks_server::Bookmarks;
 use store::command::bookmark::Bookmark;
 use store::command::request::{self, Reply, RequestError};
-use store::types::Timestamp;
 use tonic::{Request, Response, Status};
 
 use super::errors;

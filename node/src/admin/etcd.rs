@@ -1,6 +1,7 @@
 //! The `EtcdData` service.
 
 use access::Need;
+use keys::Timestamp;
 use proto::admin::v1::etcd_data_server::EtcdData;
 use proto::admin::v1::import_etcd_request::{Begin, Step};
 use proto::admin::v1::{self as pb, Verb};
@@ -10,7 +11,6 @@ use recovery_disk::etcd;
 use store::command::etcd::{Command, Error, Import, Revision};
 use store::command::request::{self, Limits, Reply, RequestError};
 use store::range::etcd::Failure;
-use store::types::Timestamp;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 

@@ -6,7 +6,7 @@ use prost::Message;
 use proto::admin::v1 as pb;
 use proto::admin::v1::founding_server::Founding;
 use raft::{NodeId, RoleKind};
-use store::storage::log_store::DiskIdentity;
+use storage::log_store::DiskIdentity;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};

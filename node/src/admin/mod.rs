@@ -21,9 +21,9 @@ mod transfer;
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::Admin;
 use raft::{Change, DiskId, NodeId};
+use storage::FIRST_RANGE;
 use store::replica::ReplicaStatus;
 use store::store::{AdminReply, AdminRequest};
-use store::types::FIRST_RANGE;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 

@@ -3,10 +3,10 @@
 use proto::admin::v1 as pb;
 use proto::admin::v1::ranges_server::Ranges;
 use raft::{NodeId, RangeId};
+use storage::key::user_span;
 use store::command::layout::{Drain, LayoutChange};
 use store::command::request::{self, RequestError};
 use store::range::RangeKind;
-use store::storage::key::user_span;
 use store::store::Listed;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};

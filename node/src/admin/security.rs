@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use access::{Gate, check_policy, locks_out, stage, succeed};
 use futures_util::future::join_all;
+use keys::Timestamp;
 use prost::Message;
 use proto::admin::v1 as pb;
 use proto::admin::v1::security_server::Security;
 use raft::NodeId;
 use store::command::request::{self, RequestError};
-use store::types::Timestamp;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 

@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use proto::v1;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::condition::Test as ProtoTest;
 use proto::v1::consistency::Level;
 use proto::v1::operation::Kind as ProtoOperation;
+use storage::Ttl;
 use store::command::request::{
     Attempt, Changes, Condition, Consistency, Content, Event, LONGEST_WAIT, LeaseId, Operation, Page, Query,
     Read, Reply, Request, RequestError, Scan, Test, Versioned, Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
-use store::types::{Bounds, Timestamp, Ttl};
 
 use super::method::Method;
 use crate::errors::invalid;

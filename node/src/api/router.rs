@@ -4,7 +4,7 @@ use proto::v1::Consistency;
 use proto::v1::batch_item::Request;
 use proto::v1::consistency::Level;
 use raft::{NodeId, RangeId};
-use store::types::FIRST_RANGE;
+use storage::FIRST_RANGE;
 
 use super::method::Method;
 use crate::store_loop::Summary;

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::OnceLock;
 
 use rocksdb::ErrorKind;
-use store::storage::engine::EngineError;
-use store::storage::log_store::LogStoreError;
+use storage::engine::EngineError;
+use storage::log_store::LogStoreError;
 
 /// Why an operation failed.
 #[derive(Clone, Debug)]

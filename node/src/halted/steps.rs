@@ -11,8 +11,8 @@ use raft::RoleKind;
 use recovery::Digest;
 use recovery::plan::{InvalidPlan, is_recovery};
 use recovery_disk::etcd;
-use store::storage::engine::Engine;
-use store::storage::log_store::LogStore;
+use storage::engine::Engine;
+use storage::log_store::LogStore;
 use store::store::NodeStatus;
 use thiserror::Error;
 

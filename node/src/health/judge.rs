@@ -173,7 +173,7 @@ mod tests {
     use std::sync::Arc;
 
     use raft::{Boot, ClusterId, Configuration, DiskId, NodeId, Term};
-    use store::storage::log_store::DiskIdentity;
+    use storage::log_store::DiskIdentity;
     use store::store::RangeCounts;
 
     use super::*;

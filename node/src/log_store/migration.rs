@@ -1,7 +1,7 @@
 //! Copies all logs from one log store into another, which is empty.
 
 use raft::{BaseWrite, LogWrite, WriteSeq};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 
 /// About how many bytes of entries share a sync.
 const BATCH_BYTES: usize = 8 << 20;

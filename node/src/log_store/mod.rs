@@ -12,7 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::types::ClusterVersion;
 
 use self::segments::SegmentLog;

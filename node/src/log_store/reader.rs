@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError, RwLock};
 
 use raft::{Entry, LogIndex, RangeId, ReplicaId};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
+use storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
 
 use super::segments::SegmentReader;
 use crate::rocks::RocksLogReader;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use storage::FIRST_RANGE;
 use store::snapshot_worker::{Counters, RangeStatus};
-use store::types::FIRST_RANGE;
 
 use super::page::{Labels, Page};
 use super::replica::by_range;

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use raft::DiskId;
 use serde::{Deserialize, Serialize};
+use storage::engine::EngineError;
+use storage::log_store::LogStoreError;
 use store::command::effects::DecodeError;
 use store::range::{ApplyFault, StateError};
 use store::replica::{ExitCode, StoreFault};
 use store::snapshot::InstallError;
-use store::storage::engine::EngineError;
-use store::storage::log_store::LogStoreError;
 
 use crate::disk::replace;
 use crate::hex;
@@ -216,10 +216,10 @@ fn is_damage(fault: &Fault) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use keys::Timestamp;
     use raft::{LogIndex, LogPosition, Term};
     use store::command::effects::Damaged;
     use store::range::ApplyError;
-    use store::types::Timestamp;
     use store::types::codec::Malformed;
 
     use super::*;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rocksdb::Range;
-use store::storage::engine::{EngineError, Span};
+use storage::engine::{EngineError, Span};
 use store::store::STOPPED_PERCENT;
 
 use super::database::Database;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use raft::{NodeId, RoleKind};
+use storage::FIRST_RANGE;
 use store::store::{AdminRequest, NodeStatus};
-use store::types::FIRST_RANGE;
 use tokio::time::timeout;
 
 use super::node::State;

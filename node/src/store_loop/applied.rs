@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use storage::engine::Engine;
 use store::command::etcd::Revisions;
-use store::storage::engine::Engine;
 use store::store::Store;
 use store::types::ClusterVersion;
 use store::watch::LocalKeys;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::NodeId;
+use storage::engine::Engine;
 use store::range::RangeKind;
 use store::replica::SnapshotEvent;
 use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
 use store::snapshot_worker::{self, ChunkMessage, RangeStatus, SnapshotWorker};
-use store::storage::engine::Engine;
 use store::store::RangeCounts;
 use tokio::sync::{oneshot, watch};
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use storage::engine::EngineError;
+use storage::log_store::LogStoreError;
 use store::replica::{ExitCode, StoreFault};
-use store::storage::engine::EngineError;
-use store::storage::log_store::LogStoreError;
 use thiserror::Error;
 use tokio::sync::watch;
 

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use store::storage::engine::{Engine, EngineError};
+use storage::engine::{Engine, EngineError};
 
 use super::clock::monotonic_nanos;
 use super::inbox::Input;

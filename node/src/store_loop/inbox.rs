@@ -392,7 +392,7 @@ mod tests {
     use std::pin::pin;
 
     use raft::{Boot, DiskId, Envelope};
-    use store::storage::log_store::DiskIdentity;
+    use storage::log_store::DiskIdentity;
     use store::types::ClusterVersion;
     use tokio::sync::watch;
 

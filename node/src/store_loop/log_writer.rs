@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::storage::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
 use store::store::BatchSeq;
 
 use super::applied::Applied;

@@ -1,12 +1,12 @@
 //! Predicts what the store will read for a request. The store reads whatever a wrong or incomplete guess leaves out.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, Engine, EngineError, View};
+use storage::key::etcd::index;
+use storage::key::{user_span, version};
 use store::command::etcd::{self, Command, Delete, KeyRange, Range, Txn};
 use store::command::request::{Operation, Query, Read, Request, Scan, Test, Write};
-use store::storage::engine::{Cursor, Engine, EngineError, View};
-use store::storage::key::etcd::index;
-use store::storage::key::{user_span, version};
-use store::types::Timestamp;
 
 /// The most lookups for one request. Those of other requests queue behind them.
 const MAX_KEYS: usize = 64;

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use raft::DiskId;
+use storage::engine::Engine;
+use storage::log_store::{LogReader, LogStore};
 use store::range::Policy;
 use store::replica::Settings;
 use store::snapshot_worker::finish_open_intents;
-use store::storage::engine::Engine;
-use store::storage::log_store::{LogReader, LogStore};
 use store::store::{NodeStatus, Start, Store};
 
 use super::clock;

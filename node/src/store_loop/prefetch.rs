@@ -7,8 +7,8 @@
 use std::iter::repeat_n;
 use std::sync::Arc;
 
+use storage::engine::Engine;
 use store::command::request::{RequestError, Token};
-use store::storage::engine::Engine;
 
 use super::counters::Counters;
 use super::disk_sampler::DiskSampler;

@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use store::storage::engine::EngineError;
+use storage::engine::EngineError;
 
 use crate::disk;
 

@@ -5,11 +5,11 @@ use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
 use raft::NodeId;
+use storage::engine::Engine;
+use storage::log_store::{LogBatch, LogReader};
 use store::range::Policy;
 use store::replica::{Now, StoreFault};
 use store::snapshot::ChunkRequest;
-use store::storage::engine::Engine;
-use store::storage::log_store::{LogBatch, LogReader};
 use store::store::{BatchSeq, NodeEnvelope, Output, PlanJob, Store};
 use tokio::sync::watch;
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-use store::storage::engine::Engine;
+use storage::engine::Engine;
 
 use super::Databases;
 use super::ballast::Ballast;

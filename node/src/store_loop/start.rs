@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
+use storage::engine::Engine;
+use storage::log_store::LogStore;
 use store::replica::Settings;
 use store::snapshot_worker::{self, SnapshotWorker};
-use store::storage::engine::Engine;
-use store::storage::log_store::LogStore;
 use store::store::Start;
 use tokio::sync::watch;
 

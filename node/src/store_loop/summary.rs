@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Roster;
+use keys::Timestamp;
 use raft::{Boot, Configuration, NodeId, RoleKind, Term, Time};
+use storage::engine::Engine;
+use storage::log_store::{DiskIdentity, LogReader};
 use store::replica::Now;
-use store::storage::engine::Engine;
-use store::storage::log_store::{DiskIdentity, LogReader};
 use store::store::{NodeStatus, RangeCounts, Routes, SetBack, Store, Tolerance};
-use store::types::{ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 use tokio::sync::watch;
 
 /// The interval between updates, because creating a summary costs as much as a few requests.

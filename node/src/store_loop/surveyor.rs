@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use proto::admin::v1::SurveyResponse;
-use store::storage::engine::Engine;
-use store::storage::log_store::LogReader;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 type Survey = Box<dyn Fn() -> Result<SurveyResponse, recovery_disk::Error> + Send>;
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{ClusterId, NodeId};
+use storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::command::request::{Operation, Request, RequestError, Write};
 use store::replica::{ExitCode, Settings, StoreFault};
 use store::snapshot::ChunkRequest;
 use store::snapshot_worker;
-use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
 use store::store::{AdminRequest, NodeEnvelope};
 use store::types::ClusterVersion;
 use tempfile::TempDir;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use rayon::prelude::*;
 use rayon::{ThreadPool, ThreadPoolBuilder};
-use store::storage::engine::Engine;
-use store::storage::log_store::LogReader;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 use store::store::{Work, Workers};
 
 use super::clock;

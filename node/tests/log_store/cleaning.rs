@@ -7,7 +7,7 @@ use std::path::Path;
 
 use node::log_store::{LogSettings, Upkeep};
 use raft::{Entry, LogIndex, Payload, RangeId, ReplicaId, Term};
-use store::storage::log_store::{LogBatch, LogItem, LogStore};
+use storage::log_store::{LogBatch, LogItem, LogStore};
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, QUIET, SEGMENT_BYTES, open, open_in_segments, read_all, segments};

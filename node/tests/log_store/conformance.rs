@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use node::log_store::{DiskLogStore, LogSettings};
 use raft::{LogIndex, RangeId};
-use store::storage::conformance::{self, LogHarness};
-use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
-use store::storage::memory::Choose;
+use storage::conformance::{self, LogHarness};
+use storage::log_store::{LogBatch, LogStore, LogStoreError};
+use storage::memory::Choose;
 use tempfile::TempDir;
 
 use super::{mark, marked_end, open_with, segments};

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use node::disk::free_bytes;
 use node::log_store::Upkeep;
-use store::storage::log_store::LogStore;
+use storage::log_store::LogStore;
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, marked_end, open_with, read_all, segments};

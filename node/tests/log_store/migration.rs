@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
-use store::storage::log_store::{LogStore, LogStoreError};
+use storage::log_store::{LogStore, LogStoreError};
 use store::types::ClusterVersion;
 use tempfile::TempDir;
 

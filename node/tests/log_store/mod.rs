@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
 use raft::{BaseWrite, Entry, LogIndex, LogPosition, LogWrite, RangeId, ReplicaId, SnapshotMeta, Term};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use store::types::ClusterVersion;
 
 use crate::rocks::files::{entry, write};

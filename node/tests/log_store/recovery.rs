@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use raft::{Entry, LogIndex};
-use store::storage::log_store::{LogReader, LogStore, LogStoreError};
+use storage::log_store::{LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
 use super::{BUSY, Logs, QUIET, mark, marked_end, open, read_all, segment_folder, segments};

@@ -1,7 +1,7 @@
 //! How much a flush puts into the disk's queue. Only its system calls show that.
 
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine};
+use storage::engine::{Batch, Engine};
 use tempfile::TempDir;
 
 use crate::strace::trace;

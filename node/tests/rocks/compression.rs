@@ -5,7 +5,7 @@ use std::iter::repeat_n;
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
 use rocksdb::{DB, Options};
-use store::storage::engine::{Engine, Span};
+use storage::engine::{Engine, Span};
 use tempfile::TempDir;
 
 use super::files::ending;

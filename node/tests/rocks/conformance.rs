@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use node::log_store::{DiskLogStore, LogSettings};
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{LogIndex, RangeId};
-use store::storage::conformance::{self, EngineHarness, LogHarness};
-use store::storage::engine::EngineError;
-use store::storage::log_store::{LogBatch, LogStore, LogStoreError};
-use store::storage::memory::Choose;
+use storage::conformance::{self, EngineHarness, LogHarness};
+use storage::engine::EngineError;
+use storage::log_store::{LogBatch, LogStore, LogStoreError};
+use storage::memory::Choose;
 use tempfile::TempDir;
 
 use crate::rocks::files::{self, ending, flip_bit};
@@ -152,7 +152,7 @@ fn a_log_of_a_newer_version_is_refused() {
 fn a_record_under_the_wrong_key_is_damage() {
     let mut disk = OnDisk::new();
     let mut store = LogHarness::open(&mut disk).expect("an empty folder should open");
-    let create = store::storage::log_store::LogItem::Create(files::RANGE, raft::ReplicaId(1));
+    let create = storage::log_store::LogItem::Create(files::RANGE, raft::ReplicaId(1));
     store.write(&LogBatch { items: vec![create] }).expect("it should be empty");
     store
         .write(&files::append((1..5).map(files::entry).collect()))

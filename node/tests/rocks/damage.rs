@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use node::log_store::{DiskLogStore, LogSettings};
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, ReplicaId};
-use store::storage::engine::{Batch, Cursor, Engine, EngineError, Span, View};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use storage::engine::{Batch, Cursor, Engine, EngineError, Span, View};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use tempfile::TempDir;
 
 use crate::log_store::segments;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use raft::{Entry, LogIndex, LogWrite, Payload, RangeId, Term, WriteSeq};
-use store::storage::log_store::{LogBatch, LogItem};
+use storage::log_store::{LogBatch, LogItem};
 
 /// `SplitMix64`.
 pub struct Rng(pub u64);

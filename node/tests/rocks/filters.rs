@@ -1,13 +1,15 @@
 //! A get or a condition only reads the tables that may have the version that it wants, and none if a memtable has it.
 
+use keys::Timestamp;
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, Term};
+use storage::FIRST_RANGE;
+use storage::engine::{Batch, Cursor, Engine, View};
+use storage::key::{user_span, version};
 use store::command::effects::{Body, Effects, encode};
 use store::command::request::{Condition, Limits, Test, Write};
 use store::range::{Evaluated, Evaluator, Gaps, Overlay, RangeState, apply};
-use store::storage::engine::{Batch, Cursor, Engine, View};
-use store::storage::key::{user_span, version};
-use store::types::{ClusterVersion, FIRST_RANGE, MedianClock, Timestamp};
+use store::types::{ClusterVersion, MedianClock};
 use tempfile::TempDir;
 
 const KEYS: u32 = 10_000;

@@ -11,8 +11,8 @@ use node::disk::free_bytes;
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{LogIndex, ReplicaId};
-use store::storage::engine::{Batch, Engine, EngineError, Span, View};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
+use storage::engine::{Batch, Engine, EngineError, Span, View};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore, LogStoreError};
 use store::types::ClusterVersion;
 use tempfile::TempDir;
 

@@ -4,7 +4,7 @@ use std::thread;
 
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine, Span, View};
+use storage::engine::{Batch, Engine, Span, View};
 use tempfile::TempDir;
 
 /// More than the 36 files in the youngest level at which RocksDB stops a writer that is not throttled.

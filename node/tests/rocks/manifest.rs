@@ -3,7 +3,7 @@
 use std::fs;
 
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine, View};
+use storage::engine::{Batch, Engine, View};
 use tempfile::TempDir;
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use node::disk::free_bytes;
 use node::rocks::RocksEngine;
-use store::storage::engine::{Batch, Engine, Span, View};
+use storage::engine::{Batch, Engine, Span, View};
 
 use crate::rocks::files::Rng;
 use crate::rocks::full::Disk;

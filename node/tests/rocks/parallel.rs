@@ -8,8 +8,8 @@ use bytes::Bytes;
 use node::log_store::{DiskLogStore, LogSettings, Phase, Upkeep};
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{BaseWrite, HardState, LogIndex, LogPosition, ReplicaId, SnapshotMeta, Term};
-use store::storage::engine::{Batch, Engine, IngestEntry, Span, View};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use storage::engine::{Batch, Engine, IngestEntry, Span, View};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::types::ClusterVersion;
 use tempfile::TempDir;
 

@@ -1,7 +1,7 @@
 //! Reading everything once does not displace frequently read data from the cache.
 
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Cursor, Engine, Span, View};
+use storage::engine::{Batch, Cursor, Engine, Span, View};
 use tempfile::TempDir;
 
 /// The sizes of small values, and of large values that are stored in separate files.

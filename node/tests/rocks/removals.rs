@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use keys::Timestamp;
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine, Span, View};
-use store::storage::key::etcd::history;
-use store::types::Timestamp;
+use storage::engine::{Batch, Engine, Span, View};
+use storage::key::etcd::history;
 use tempfile::TempDir;
 
 use crate::rocks::small::value;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use node::disk::free_bytes;
 use node::rocks::{EngineSettings, Pieces, RocksEngine};
-use store::storage::engine::{Batch, Engine, View};
+use storage::engine::{Batch, Engine, View};
 
 use crate::rocks::files::Rng;
 use crate::rocks::full::Disk;

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use node::rocks::{EngineSettings, RocksEngine};
-use store::storage::engine::{Batch, Engine, IngestEntry, Span, View};
+use storage::engine::{Batch, Engine, IngestEntry, Span, View};
 use tempfile::TempDir;
 
 use crate::rocks::files::{Rng, ending};

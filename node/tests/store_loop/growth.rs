@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use node::rocks::{EngineSettings, MaxScale, RocksEngine};
 use raft::NodeId;
-use store::storage::engine::{Engine, Span};
+use storage::engine::{Engine, Span};
 use tempfile::TempDir;
 
 use crate::rocks::files::ending;

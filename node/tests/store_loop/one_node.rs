@@ -7,12 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use keys::Timestamp;
 use node::store_loop::{AdminCallError, InboxLimits, RequestSender};
 use raft::{ClusterId, NodeId};
 use store::command::request::{Reply, Request, RequestError, WriteOutcome};
 use store::command::transaction::{Access, Keys, Priority};
 use store::store::{AdminError, AdminRequest};
-use store::types::{ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 use tempfile::TempDir;
 use tokio::task::{spawn_local, yield_now};
 
@@ -211,7 +212,7 @@ fn stopping_answers_all_callers_and_refuses_new_ones() {
         }
         assert_eq!(requests.call(get("a")).await, Err(RequestError::NoLeader));
         assert_eq!(handle.status().await, None);
-        let transfer = AdminRequest::Transfer { range: store::types::FIRST_RANGE, to: NodeId(1) };
+        let transfer = AdminRequest::Transfer { range: storage::FIRST_RANGE, to: NodeId(1) };
         assert_eq!(handle.admin(transfer).await, Err(AdminCallError::Stopping));
         // A sender that is created too late gets no replies.
         let (_, replies) = handle.requests();

@@ -6,9 +6,6 @@ use operator_plan::{Accepted, ClusterId, FoundingRecord, NodeId, Offer, Restored
 
 use crate::api::{AcceptedPlan, KvClusterStatus, RecoveryPlan, RecoveryStatus, RestoreStatus};
 
-/// The lower bits of a timestamp, which count within its millisecond.
-const COUNTER_BITS: u32 = 18;
-
 pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
     let RestoreStatus { nodes, found_no_backup, source_cluster_id, layer, timestamp, .. } =
         status.restore.clone().unwrap_or_default();
@@ -45,7 +42,7 @@ pub(super) fn record(status: &mut KvClusterStatus, recorded: &FoundingRecord, of
         (restore.source_cluster_id, restore.layer) = (Some(source.0), Some(layer));
         restore.timestamp = Some(timestamp.to_string());
         restore.time =
-            Timestamp::from_second((timestamp >> COUNTER_BITS).cast_signed() / 1_000).ok().map(Time);
+            Timestamp::from_second(keys::Timestamp(timestamp).millis().cast_signed() / 1_000).ok().map(Time);
     }
     let recovery = RecoveryStatus {
         plan: offer.cloned().map(

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use proto::v1::GivenUp;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
@@ -15,7 +16,6 @@ use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
     WriteOutcome,
 };
-use store::types::Timestamp;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use rand::RngExt;
 use sim::nodes::history::Done;
+use storage::Ttl;
 use store::command::request::{Operation, Request, Write};
-use store::types::Ttl;
 use testing::{Cluster, wait_until};
 use tokio::task::JoinSet;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use keys::Timestamp;
 use node::log_store::{DiskLogStore, LogSettings};
 use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, RangeId};
@@ -10,14 +11,15 @@ use sim::nodes::check::Check;
 use sim::nodes::history::{self, Done, Outcome};
 use sim::nodes::model::Model;
 use sim::nodes::rules::Rules;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::{LogReader, LogStore};
+use storage::memory::MemoryEngine;
 use store::command::effects::{Record, decode};
 use store::command::request::{Attempt, Consistency, Limits, Query, Read, Reply, Request, RequestError};
 use store::range::{RangeState, apply, runs, state_hash};
 use store::replica::Settings;
-use store::storage::engine::Engine;
-use store::storage::log_store::{LogReader, LogStore};
-use store::storage::memory::MemoryEngine;
-use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
+use store::types::ClusterVersion;
 use testing::{Cluster, NodeProcess, wait_until};
 
 use crate::load::Seen;

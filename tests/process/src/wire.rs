@@ -1,5 +1,6 @@
 //! Converts between protobuf messages and the request and reply types that the checkers use.
 
+use keys::Timestamp;
 use prost::Message;
 use proto::v1;
 use proto::v1::condition::Test as AskedTest;
@@ -7,11 +8,11 @@ use proto::v1::consistency::Level;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::operation::Kind as AskedOperation;
+use storage::Ttl;
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Page, Query, Reply, Request, Row, Test, Versioned, Write,
     WriteOutcome,
 };
-use store::types::{Timestamp, Ttl};
 use tonic::transport::Channel;
 use tonic::{ConnectError, Status};
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use proto::admin::v1::{CopyId, KeySpan, RangeCopy, Replayed, SurveyResponse, SurveyedLock};
 use raft::RangeId;
 use recovery::recovery::Condition;
 use recovery::{Keys, plan};
+use storage::engine::{Cursor, Engine, View};
+use storage::key::{decode_ttl, decode_value, decode_version, user_span};
 use store::command::effects::Body;
 use store::command::request::{Content, Event};
-use store::storage::engine::{Cursor, Engine, View};
-use store::storage::key::{decode_ttl, decode_value, decode_version, user_span};
-use store::types::{Bounds, Timestamp};
 
 use crate::drill::{Drill, failed};
 use sim::kit::Violation;

@@ -8,9 +8,9 @@ use proto::admin::v1::{FoundingPlan, SurveyResponse};
 use raft::RoleKind;
 use recovery::plan::Beginning;
 use recovery::recovery::{Assessment, Condition, Unjudgeable, assess};
+use storage::log_store::LogStore;
 use store::replica::{Now, Settings};
 use store::snapshot_worker::finish_open_intents;
-use store::storage::log_store::LogStore;
 use store::store::{Start, Store};
 use store::types::ClusterVersion;
 

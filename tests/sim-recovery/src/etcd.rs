@@ -6,12 +6,12 @@ use bytes::Bytes;
 use proto::admin::v1::FoundingPlan;
 use proto::backup::v1::Row;
 use recovery_disk::etcd;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
 use store::command::effects::Body;
 use store::command::etcd::{KeyRange, KeyValue, NO_LEASE, REVISION_JUMP};
 use store::range::etcd::Reader;
 use store::range::state_hash;
-use store::storage::engine::Engine;
-use store::types::FIRST_RANGE;
 
 use crate::drill::{Drill, failed};
 use sim::kit::Violation;

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use keys::{LOWEST_KEY, Timestamp};
+use storage::log_store::LogStore;
 use store::command::request::{
     Consistency, Operation, Query, Read, Reply, Request, RequestError, Result as Answer, Token, Write,
     WriteOutcome,
 };
 use store::replica::Now;
-use store::storage::log_store::LogStore;
 use store::store::{Alone, Start, Store};
-use store::types::{LOWEST_KEY, Timestamp};
 
 use crate::drill::{Drill, failed};
 use sim::kit::{Rng, Violation};

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use keys::prefix_end;
 use sql_catalog::KeyColumn;
-use sql_catalog::keys::prefix_end;
 use sql_functions::cast::{Coercion, cast};
 use sql_plan::{Comparison, Constraint, Scan};
 use sql_txn::Span;

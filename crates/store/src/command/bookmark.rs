@@ -1,8 +1,8 @@
 //! Bookmarks: holds with a name, which keep old versions from one backup to the next.
 
 use bytes::Bytes;
+use keys::Timestamp;
 
-use crate::types::Timestamp;
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
 
 /// A hold with a name. The id of the hold is the timestamp of the entry that set the bookmark.

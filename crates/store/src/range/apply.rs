@@ -1,7 +1,10 @@
 //! Applies entries in order, and turns them into one batch. All decisions were made by the leader.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Entry, LogIndex, LogPosition, MOST_PAST_TERMS, Payload, RangeId};
+use storage::engine::Batch;
+use storage::key::{Local, encode_leased, encode_value, local, version};
 use thiserror::Error;
 
 use super::state::{Hold, Lease, Policy, RangeState, Recorded, Session, codec};
@@ -9,9 +12,7 @@ use crate::command::directory::Description;
 use crate::command::effects::{Body, Change, DecodeError, Effects, Record, SessionUse, decode};
 use crate::command::request::WriteOutcome;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::Batch;
-use crate::storage::key::{Local, encode_leased, encode_value, local, version};
-use crate::types::{ClusterVersion, LeaseName, Owner, Timestamp};
+use crate::types::{ClusterVersion, LeaseName, Owner};
 
 /// The changes of entries to the engine, and the results of their commands.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -1,11 +1,13 @@
 //! Applies holds and bookmarks.
 
+use keys::Timestamp;
+use storage::engine::Batch;
+use storage::key::{Local, local};
+
 use super::state::codec;
 use super::{Hold, RangeState};
 use crate::command::bookmark::Bookmark;
-use crate::storage::engine::Batch;
-use crate::storage::key::{Local, local};
-use crate::types::{Owner, Timestamp};
+use crate::types::Owner;
 
 impl Hold {
     /// Returns the hold of a bookmark. No caller has the name of its owner, so clients cannot release it.

@@ -1,10 +1,10 @@
 //! Checks requests against the bounds of a range.
 
 use bytes::Bytes;
+use keys::{Bounds, KeyPosition, LOWEST_KEY};
 
 use super::Descriptor;
 use crate::command::request::{Operation, Scan, Test, Write};
-use crate::types::{Bounds, LOWEST_KEY, Place};
 
 impl Descriptor {
     pub(crate) fn bounds(&self) -> Bounds {
@@ -13,7 +13,7 @@ impl Descriptor {
 
     /// Returns whether a place belongs to the range.
     #[must_use]
-    pub fn contains(&self, place: Place<'_>) -> bool {
+    pub fn contains(&self, place: KeyPosition<'_>) -> bool {
         place.is_within(&self.start, &self.end)
     }
 
@@ -40,7 +40,7 @@ impl Descriptor {
         let tested = conditions.iter().map(|condition| &condition.key[..]);
         let mut keys = operations.iter().map(Operation::key).chain(tested);
         // An empty key is invalid, which is the better error.
-        if let Some(key) = keys.find(|key| !key.is_empty() && !self.contains(Place::At(key))) {
+        if let Some(key) = keys.find(|key| !key.is_empty() && !self.contains(KeyPosition::At(key))) {
             return Some(if self.starts_after(key) { &self.start } else { &self.end });
         }
         let deleted = operations.iter().filter_map(|operation| match operation {

@@ -1,11 +1,11 @@
 //! Errors of a range: a request is refused, or the replica must stop.
 
 use raft::RangeId;
+use storage::engine::EngineError;
+use storage::key::{DecodeError, Local};
 use thiserror::Error;
 
 use crate::command::request::RequestError;
-use crate::storage::engine::EngineError;
-use crate::storage::key::{DecodeError, Local};
 use crate::types::ClusterVersion;
 use crate::types::codec::Malformed;
 

@@ -1,11 +1,11 @@
 //! The applied position of a range, in a view and on the disk.
 
 use raft::RangeId;
+use storage::engine::{Engine, View};
+use storage::key::{Local, local};
 
 use super::StateError;
 use super::state::{Applied, codec};
-use crate::storage::engine::{Engine, View};
-use crate::storage::key::{Local, local};
 
 /// Returns the durable applied position, which remains after a crash. This replica no longer needs the log before it.
 ///

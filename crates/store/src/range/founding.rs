@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, LOWEST_KEY, Timestamp};
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
+use storage::FIRST_RANGE;
+use storage::engine::Batch;
+use storage::key::{Local, local};
 
 use super::state::codec;
 use super::{Applied, Descriptor, FIRST_USER_RANGE, Policy, RangeKind, RangeState, SplitOrigin};
 use crate::command::directory::{Description, Seat};
 use crate::command::effects::Ceiling;
 use crate::command::layout::Layout;
-use crate::storage::engine::Batch;
-use crate::storage::key::{Local, local};
-use crate::types::{Bounds, ClusterVersion, FIRST_RANGE, LOWEST_KEY, Timestamp};
+use crate::types::ClusterVersion;
 
 /// What every log begins after. It is not the start of a log, so later members need a snapshot.
 const BASE: LogPosition = LogPosition { index: LogIndex(1), term: Term(1) };

@@ -4,8 +4,7 @@
 //! question that several places ask is a method here.
 
 use raft::RangeId;
-
-use crate::types::FIRST_RANGE;
+use storage::FIRST_RANGE;
 
 /// The purpose of a range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

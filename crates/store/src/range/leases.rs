@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use storage::engine::Batch;
+use storage::key::lease;
 
 use super::state::codec;
 use super::{Lease, RangeState};
-use crate::storage::engine::Batch;
-use crate::storage::key::lease;
 use crate::types::LeaseName;
 
 /// Returns about how much memory a lease takes, with its timer.

@@ -1,13 +1,13 @@
 //! Applies the steps of a merge. Like a split, it moves no user keys.
 
 use raft::{LogIndex, RangeId};
+use storage::engine::{Batch, View};
+use storage::key::{Local, local};
 
 use super::state::codec;
 use super::{Merging, RangeState, Session, StateError};
 use crate::command::effects::MergeStep;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{Batch, View};
-use crate::storage::key::{Local, local};
 
 impl RangeState {
     /// Applies a step at index `at`. Returns the right half if this range has to [absorb](RangeState::absorb) it.

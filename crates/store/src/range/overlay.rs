@@ -6,7 +6,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::{LogIndex, LogPosition, Term};
+use storage::Ttl;
 
 use super::etcd;
 use super::state::{Hold, Lease, RangeState, Recorded, Session};
@@ -15,7 +17,7 @@ use crate::command::layout::Layout;
 use crate::command::request::Query;
 use crate::command::transaction::{Lock, Locks};
 use crate::mutant::{Mutant, planted};
-use crate::types::{Bounds, Owner, Timestamp, Ttl};
+use crate::types::Owner;
 
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
 #[derive(Clone, Debug)]

@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
+use keys::Timestamp;
+
 use super::{AppliedChange, RangeState};
-use crate::types::Timestamp;
 
 /// Lists every version above a floor, in memory.
 #[derive(Debug)]

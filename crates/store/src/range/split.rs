@@ -1,14 +1,14 @@
 //! Applies a split. User keys stay where they are in the engine; only the range-local state of the child is written.
 
+use keys::{KeyPosition, Timestamp};
 use raft::{Entry, LogPosition, NodeId, Payload, RangeId, ReplicaId};
+use storage::engine::{Batch, View};
+use storage::key::{Local, lease, local};
 
 use super::state::codec;
 use super::{Applied, Descriptor, RangeKind, RangeState, SplitOrigin, StateError};
 use crate::command::effects::{Split, stands_alone};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{Batch, View};
-use crate::storage::key::{Local, lease, local};
-use crate::types::{Place, Timestamp};
 
 /// The range that takes over all keys when the first range becomes the system range.
 pub const FIRST_USER_RANGE: RangeId = RangeId(2);
@@ -107,7 +107,7 @@ impl RangeState {
                     (Local::SessionWrite(*id, number), Self::recorded_in(view, self.range, *id, number)?);
                 // An outcome without an anchor is kept by both halves.
                 let belongs_to = |half: &Descriptor| {
-                    recorded.anchor.as_ref().is_none_or(|key| half.contains(Place::At(key)))
+                    recorded.anchor.as_ref().is_none_or(|key| half.contains(KeyPosition::At(key)))
                 };
                 if belongs_to(&child.descriptor) {
                     session.writes.insert(number);

@@ -4,10 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{
     ChangeResult, LogIndex, LogRead, NodeId, Outgoing, RangeId, SnapshotFetch, SnapshotId, SnapshotMeta,
     Target, Time, WriteSeq,
 };
+use storage::engine::Span;
+use storage::log_store::LogItem;
 
 use super::KeyOwners;
 use super::peers::{Now, Peers};
@@ -20,9 +23,7 @@ use crate::command::effects::SessionUse;
 use crate::command::request::{self, Call, Reply, RequestError, Token};
 use crate::command::transaction::{Message, TransactionCounters};
 use crate::snapshot::pace::Urgency;
-use crate::storage::engine::Span;
-use crate::storage::log_store::LogItem;
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// The environment of a replica.
 #[derive(Debug)]

@@ -1,6 +1,8 @@
 //! Fatal errors, and the conversion of the Raft core's errors into errors for clients.
 
 use raft::{NodeId, ProposeError, RangeId, ReadError, RestoreError, SettingsError};
+use storage::engine::EngineError;
+use storage::log_store::LogStoreError;
 use thiserror::Error;
 
 use crate::command::effects::DecodeError;
@@ -8,8 +10,6 @@ use crate::command::request::RequestError;
 use crate::range::{ApplyError, ApplyFault, RangeError, StateError};
 use crate::snapshot::InstallError;
 use crate::snapshot::manifest::ManifestError;
-use crate::storage::engine::EngineError;
-use crate::storage::log_store::LogStoreError;
 
 /// An error after which the process must stop.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

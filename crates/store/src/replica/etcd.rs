@@ -1,6 +1,8 @@
 //! The etcd keyspace on a replica of the first range: commands, the expiry of leases, and garbage collection.
 
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::{Engine, View};
 
 use super::context::{Context, Outbox};
 use super::error::StoreFault;
@@ -13,8 +15,7 @@ use crate::mutant::{Mutant, planted};
 use crate::range::GapView;
 use crate::range::etcd::{Reader, sweep};
 use crate::range::gc::Ages;
-use crate::storage::engine::{Engine, View};
-use crate::types::{LeaseName, Timestamp};
+use crate::types::LeaseName;
 
 /// The maximum number of leases that end at once. Each takes an entry.
 const EXPIRIES: usize = 1_000;

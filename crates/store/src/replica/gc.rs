@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Configuration, Time};
+use storage::engine::{Engine, View};
 
 use super::context::{Context, Outbox};
 use super::error::StoreFault;
@@ -16,8 +18,6 @@ use crate::range::gc::{
     Ages, LEAST_RETENTION, compaction_threshold, flushed_threshold, gc_batch, wanted_threshold,
 };
 use crate::range::{AppliedChange, Hold, RangeState, effort};
-use crate::storage::engine::{Engine, View};
-use crate::types::Timestamp;
 
 /// How often in a retention time the engine can be told a new threshold. Finding the flushed one may read from the disk.
 const LOOKS: u32 = 32;

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
 use bytes::Bytes;
+use keys::{Bounds, KeyPosition, LOWEST_KEY};
 use raft::{RangeId, ReplicaId};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
-use crate::types::{Bounds, LOWEST_KEY, Place};
 
 /// The keys and the ids of the replicas.
 #[derive(Debug, Default)]
@@ -66,18 +66,18 @@ impl KeyOwners {
         replica >= self.lowest(range) || planted(Mutant::RemovedReplicaReturns)
     }
 
-    fn entry(&self, place: Place<'_>) -> Option<&(Bounds, RangeId)> {
+    fn entry(&self, place: KeyPosition<'_>) -> Option<&(Bounds, RangeId)> {
         let (_, entry) = self.by_start.range::<[u8], _>((Unbounded, place.last_start())).next_back()?;
         place.is_within(&entry.0.start, &entry.0.end).then_some(entry)
     }
 
-    pub(crate) fn find(&self, place: Place<'_>) -> Option<RangeId> {
+    pub(crate) fn find(&self, place: KeyPosition<'_>) -> Option<RangeId> {
         self.entry(place).map(|(_, range)| *range)
     }
 
     /// Returns the replicas that have `key` or higher keys, in order.
     pub(crate) fn from(&self, key: &[u8]) -> impl Iterator<Item = &(Bounds, RangeId)> {
-        let first = self.entry(Place::at(key)).map_or(key.max(LOWEST_KEY), |(bounds, _)| &bounds.start);
+        let first = self.entry(KeyPosition::at(key)).map_or(key.max(LOWEST_KEY), |(bounds, _)| &bounds.start);
         self.by_start.range::<[u8], _>((Included(first), Unbounded)).map(|(_, entry)| entry)
     }
 

@@ -73,6 +73,8 @@ use raft::{
     Body, Boot, Change, ChangeError, Entry, Header, LogIndex, LogPosition, LogRead, Message, NodeId, Output,
     Raft, Time, TransferError, WriteSeq,
 };
+use storage::engine::Engine;
+use storage::log_store::{LogItem, LogReader};
 
 use self::etcd::EtcdGc;
 use self::gc::Gc;
@@ -85,8 +87,6 @@ use self::snapshots::Snapshots;
 use crate::command::request::Token;
 use crate::mutant;
 use crate::range::{self, AppliedEntries, Gaps, RangeState, RecentChanges};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogItem, LogReader};
 
 /// One range on one node.
 #[derive(Debug)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::{LogPosition, NodeId, RangeId, ReplicaId, RoleKind};
 
 use super::Replica;
@@ -10,7 +11,7 @@ use super::peers::{MAX_SKEW, Now};
 use crate::command::control::InventoryItem;
 use crate::command::etcd::Revisions;
 use crate::range::{Applied, Descriptor, Merging, RangeKind};
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// The visible state of a replica.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::ops::AddAssign;
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::Time;
 
 use super::Pause;
 use crate::range::gc::Sweep;
-use crate::types::Timestamp;
 
 /// A sweep is needed once one part in so many of the range is expected to be garbage.
 const GARBAGE_PART: usize = 5;
@@ -218,8 +218,9 @@ impl Sweeping {
 
 #[cfg(test)]
 mod tests {
+    use storage::engine::Batch;
+
     use super::*;
-    use crate::storage::engine::Batch;
 
     const RETENTION: Duration = Duration::from_secs(600);
     const VERSIONS: usize = 10_000;

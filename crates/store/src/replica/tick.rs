@@ -2,6 +2,7 @@
 //! when space is low, and drives [garbage collection](super::gc).
 
 use raft::{FollowerStatus, LogIndex, Time};
+use storage::engine::Engine;
 
 use super::Replica;
 use super::context::{Context, Outbox, SnapshotEvent};
@@ -11,7 +12,6 @@ use super::sweeping::{SweepPriority, SweepProgress};
 use crate::command::effects::SessionUse;
 use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluator, Proposal, RangeError, RangeKind, flushed_applied};
-use crate::storage::engine::Engine;
 use crate::types::Earliest;
 
 /// The pause between two attempts to hand over the leadership, in election timeouts.

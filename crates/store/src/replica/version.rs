@@ -1,13 +1,15 @@
 //! Raises the cluster version. A member that does not understand an entry would have to stop, so the leader goes by
 //! what all of them report. A new cluster serves no writes before that, because the first version checks less.
 
+use keys::Timestamp;
+use storage::engine::Engine;
+
 use super::Replica;
 use super::context::Context;
 use super::error::{SHORT_MILLIS, StoreFault};
 use crate::command::request::RequestError;
 use crate::range::RangeKind;
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 pub(super) const BEGINNING: RequestError = RequestError::Busy {
     what: "the new cluster is waiting for its first voters",

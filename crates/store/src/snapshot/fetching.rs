@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::slice;
 
 use bytes::Bytes;
+use storage::engine::Span;
+use storage::table::{Content, PartHash, part_hash};
 
 use super::listing::Listed;
 use super::message::Piece;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::Span;
-use crate::storage::table::{Content, PartHash, part_hash};
 
 /// The transfer ends when a table has arrived completely with a wrong hash this many times.
 const MAX_DAMAGED: u32 = 2;

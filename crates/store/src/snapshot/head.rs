@@ -9,16 +9,17 @@
 //! The encoding follows the rules of the older [`Manifest`], which also begins with its format.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::codec::{decode_snapshot_meta, encode_snapshot_meta};
 use raft::{RangeId, SnapshotId, SnapshotMeta};
+use storage::engine::{EngineError, Span, View};
+use storage::key::{local_span, user_span};
+use storage::table::behind;
 
 use super::manifest::{self, Manifest, ManifestError, SnapshotTable};
 use crate::range::{Descriptor, RangeState, StateError};
-use crate::storage::engine::{EngineError, Span, View};
-use crate::storage::key::{local_span, user_span};
-use crate::storage::table::behind;
+use crate::types::ClusterVersion;
 use crate::types::codec::{Malformed, Reader, Writer};
-use crate::types::{ClusterVersion, Timestamp};
 
 /// The first byte of every encoding.
 pub const FORMAT: u8 = manifest::FORMAT + 1;
@@ -40,7 +41,7 @@ pub struct Head {
     pub timestamp: Timestamp,
     /// The size of the blocks in which tables are sent.
     pub block_bytes: u32,
-    /// The approximate size of the [parts](crate::storage::table::Content::parts) of a table.
+    /// The approximate size of the [parts](storage::table::Content::parts) of a table.
     pub part_bytes: u32,
     /// About how much space the tables take on the sender's disk, where they may be compressed.
     pub stored_bytes: u64,

@@ -10,13 +10,13 @@
 //! restart can therefore begin again with the removal, no matter how far the install had progressed.
 
 use bytes::Bytes;
+use storage::engine::{Engine, EngineError};
 use thiserror::Error;
 
 use super::head::Head;
 use super::manifest::ManifestError;
 use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, StateError};
-use crate::storage::engine::{Engine, EngineError};
 use crate::types::ClusterVersion;
 
 /// The step that an install is waiting for, or will do next.

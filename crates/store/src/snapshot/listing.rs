@@ -15,11 +15,11 @@ use std::collections::VecDeque;
 
 use bytes::{Buf, Bytes, BytesMut};
 use raft::{RangeId, SnapshotFetch};
+use storage::table::Hashing;
 
 use super::head::Head;
 use super::manifest::{self, Manifest, ManifestError, snapshot_id};
 use super::receipt::Failure;
-use crate::storage::table::Hashing;
 use crate::types::codec::{Malformed, Reader, Writer};
 
 /// The longest frame in bytes.

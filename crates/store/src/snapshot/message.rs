@@ -31,7 +31,7 @@ pub enum Piece {
         /// The index of the block in the table.
         block: u32,
     },
-    /// The [hashes](crate::storage::table::PartHash) of all parts of a table.
+    /// The [hashes](storage::table::PartHash) of all parts of a table.
     Outline {
         /// The index of the table in the list.
         table: u32,

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use raft::{LogIndex, NodeId, SnapshotId, SnapshotMeta};
+use storage::engine::{EngineError, View};
 
 use super::Settings;
 use super::message::{ChunkContent, Piece};
 use super::source::{Format, Served, Source};
-use crate::storage::engine::{EngineError, View};
 
 /// Offers to at most this many nodes are tracked; a range never has that many members.
 const MAX_OFFERS: usize = 256;

@@ -5,6 +5,8 @@
 use std::collections::VecDeque;
 
 use raft::{NodeId, RangeId, SnapshotFetch, SnapshotId};
+use storage::engine::{Engine, EngineError};
+use storage::table::{Content, Hashing};
 use thiserror::Error;
 
 use super::Settings;
@@ -15,8 +17,6 @@ use super::manifest::ManifestError;
 use super::message::{ChunkContent, ChunkReply, ChunkRequest, Piece};
 use super::staging::{Staged, Staging};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{Engine, EngineError};
-use crate::storage::table::{Content, Hashing};
 
 /// The largest number of blocks that a table may have.
 const MAX_BLOCKS: u64 = 4_096;

@@ -1,14 +1,14 @@
 //! Installs that version 0.1.0 began. It received tables as files, and its intent is the manifest that lists them.
 
 use bytes::Bytes;
+use storage::engine::{Engine, EngineError, Span};
+use storage::table::{Content, Hashing, behind};
 
 use raft::RangeId;
 
 use super::InstallError;
 use super::head::Head;
 use super::manifest::{self, Manifest, Table, snapshot_id};
-use crate::storage::engine::{Engine, EngineError, Span};
-use crate::storage::table::{Content, Hashing, behind};
 
 /// Reads a file by its name in the folder of snapshots, or returns no bytes if it does not exist.
 pub type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Bytes, EngineError>;

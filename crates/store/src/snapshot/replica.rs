@@ -1,6 +1,7 @@
 //! The snapshots of one replica, in both directions.
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotFetch, SnapshotId, SnapshotMeta};
+use storage::engine::{Engine, EngineError};
 
 use super::head::Head;
 use super::install::{Install, Stage};
@@ -11,7 +12,6 @@ use super::source::{Format, Served, Source};
 use super::{Settings, staging};
 use crate::range::StateError;
 use crate::range::gc::threshold_in;
-use crate::storage::engine::{Engine, EngineError};
 use crate::types::ClusterVersion;
 
 /// The state of a transfer after a step.

@@ -3,7 +3,10 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use keys::Timestamp;
 use raft::{LogIndex, SnapshotId, SnapshotMeta};
+use storage::engine::{EngineError, Span, View};
+use storage::table::{self, Content, Cut, Hashing, behind, part_hash};
 
 use super::Settings;
 use super::head::Head;
@@ -11,9 +14,7 @@ use super::listing::{self, Listed};
 use super::manifest::{SnapshotTable, Table, snapshot_id};
 use super::message::{ChunkContent, Piece};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{EngineError, Span, View};
-use crate::storage::table::{self, Content, Cut, Hashing, behind, part_hash};
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// How many tables are cut in advance, before a receiver has seen them in the list.
 const AHEAD: usize = 16;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use keys::Timestamp;
 use raft::RangeId;
+use storage::engine::{Engine, EngineError, Span, View};
+use storage::table::{self, Content};
 
 use super::Settings;
 use super::head::{Head, staging_prefix};
 use crate::mutant::{Mutant, planted};
 use crate::range::gc::threshold_in;
-use crate::storage::engine::{Engine, EngineError, Span, View};
-use crate::storage::table::{self, Content};
-use crate::types::Timestamp;
 
 /// The maximum amount of own data to compare with a table, as a multiple of the table's size. Between the same keys, an
 /// old copy of the range may have far more data.

@@ -1,6 +1,8 @@
 //! Events from the store.
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotMeta};
+use storage::engine::{Cursor, Engine, EngineError, Span, View};
+use storage::key::local_span;
 
 use super::SnapshotWorker;
 use super::range::{Follower, RangeSnapshots, Surroundings};
@@ -8,8 +10,6 @@ use crate::mutant::{Mutant, planted};
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::{Format, Stage};
-use crate::storage::engine::{Cursor, Engine, EngineError, Span, View};
-use crate::storage::key::local_span;
 use crate::store::StoreCall;
 
 impl<E: Engine> SnapshotWorker<E> {

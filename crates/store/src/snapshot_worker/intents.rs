@@ -1,11 +1,11 @@
 //! Finishes snapshot installs that a crash interrupted, before anything else looks at the ranges.
 
 use raft::{BaseWrite, LogWrite, WriteSeq};
+use storage::engine::Engine;
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 
 use crate::replica::StoreFault;
 use crate::snapshot::{ReadFile, convert_intent, finish_intent};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use crate::types::ClusterVersion;
 
 /// Finishes every open install. Call this before `Store::open`. For each install, this replaces the data, then writes

@@ -33,6 +33,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
+use storage::engine::{Engine, EngineError};
 
 use self::range::{RangeSnapshots, Surroundings};
 use crate::range::RangeKind;
@@ -40,9 +42,8 @@ use crate::replica::StoreFault;
 use crate::snapshot::allowance::Allowance;
 use crate::snapshot::pace::{Load, Pace, Urgency};
 use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
-use crate::storage::engine::{Engine, EngineError};
 use crate::store::StoreCall;
-use crate::types::{ClusterVersion, FIRST_RANGE};
+use crate::types::ClusterVersion;
 
 /// The settings of a snapshot worker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

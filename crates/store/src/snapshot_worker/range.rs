@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotId};
+use storage::engine::{Engine, View};
 
 use super::{ChunkMessage, Counters, Output, RangeStatus, Settings};
 use crate::range::{RangeState, applied_in};
@@ -12,7 +13,6 @@ use crate::snapshot::pace::Urgency;
 use crate::snapshot::{
     Arrived, ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Piece, Receiving, Snapshots, Stage,
 };
-use crate::storage::engine::{Engine, View};
 use crate::store::StoreCall;
 
 /// What a range may use, and where it puts its output.

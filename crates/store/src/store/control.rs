@@ -1,13 +1,13 @@
 //! Handles [control messages](crate::command::control).
 
 use raft::{Peer, Target};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::Store;
 use crate::command::control::ControlMessage;
 use crate::replica::{Now, Replica};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
-use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     pub(super) fn take_control_message(&mut self, now: Now, from: Peer, control: ControlMessage) {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use raft::{BaseWrite, ClusterId, Configuration, HardState, LogWrite, NodeId, RangeId, WriteSeq};
+use storage::FIRST_RANGE;
+use storage::engine::{Engine, Span};
+use storage::key::{Tag, user_span};
+use storage::log_store::{DiskIdentity, LogBatch, LogItem, LogStore, LogStoreError};
 
 use super::disk::mirror;
 use crate::range::NewCluster;
 use crate::replica::StoreFault;
-use crate::storage::engine::{Engine, Span};
-use crate::storage::key::{Tag, user_span};
-use crate::storage::log_store::{DiskIdentity, LogBatch, LogItem, LogStore, LogStoreError};
-use crate::types::FIRST_RANGE;
 
 /// Writes the first state and the empty logs of all replicas that `member` has in a new cluster, durably. `log` must be
 /// empty. Of `engine`, only the versions in these ranges remain. `boot` is the last boot counter of the disk.

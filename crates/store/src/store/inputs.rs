@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use raft::{Append, Body, Entry, Header, Message, NodeId, Payload, RangeId, Time};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::Store;
 use super::admin::{AdminError, AdminReply, AdminRequest};
@@ -15,9 +18,6 @@ use crate::command::request::Token;
 use crate::mutant::{Mutant, planted};
 use crate::range::{FIRST_USER_RANGE, RangeKind};
 use crate::replica::{Now, Report};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
-use crate::types::FIRST_RANGE;
 
 /// The number of replicas that are prefetched into the CPU cache together.
 const WARM: usize = 8;

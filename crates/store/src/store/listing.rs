@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{Bounds, LOWEST_KEY};
 use raft::{NodeId, RangeId, Term};
+use storage::engine::Engine;
 
 use super::Store;
 use super::network::is_alive;
 use crate::command::directory::Description;
 use crate::replica::{Now, Replica, ReplicaStatus};
-use crate::storage::engine::Engine;
-use crate::types::{Bounds, LOWEST_KEY};
 
 /// A range in a list.
 #[derive(Clone, PartialEq, Eq, Debug)]

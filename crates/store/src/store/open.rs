@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use raft::{HardState, LogIndex, RangeId, RestoreError, Restored};
+use storage::engine::Engine;
+use storage::log_store::{
+    DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
+};
 
 use super::disk::mirror::{self, Mirror};
 use super::disk::{Disk, PAGE_BYTES, replay};
@@ -12,10 +16,6 @@ use crate::command::effects;
 use crate::range::{RangeState, applied_in};
 use crate::replica::{Now, Replica, Settings, StoreFault};
 use crate::snapshot;
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{
-    DiskIdentity, LogBatch, LogItem, LogReader, LogStore, LogStoreError, StoredReplica, next_boot,
-};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Opens the store of a node, and starts a new boot, which is durable when this returns. Interrupted snapshot

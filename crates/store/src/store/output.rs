@@ -1,6 +1,9 @@
 //! Outputs of the store.
 
 use raft::RangeId;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::{LogBatch, LogReader};
 
 use super::Store;
 use super::admin::{AdminError, AdminReply};
@@ -12,9 +15,6 @@ use crate::command::control::ControlMessage;
 use crate::command::request::{self, Reply, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Outbox, SnapshotEvent, StoreFault};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogBatch, LogReader};
-use crate::types::FIRST_RANGE;
 
 /// The most descriptions in one control message.
 const DESCRIPTIONS: usize = 256;

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Unbounded;
 
 use bytes::Bytes;
+use keys::{Bounds, KeyPosition};
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
 
 use super::Store;
 use super::network::is_alive;
 use crate::command::directory::{Description, Directory};
 use crate::replica::Replica;
-use crate::types::{Bounds, FIRST_RANGE, Place};
 
 /// Where the requests for some keys should go.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,7 +47,8 @@ struct Local {
 impl Local {
     fn new(bounds: Bounds, range: RangeId, leader: Option<NodeId>, directory: &Directory) -> (Bytes, Self) {
         let Bounds { start, end } = bounds;
-        let is_whole = directory.nearest(Place::before(&end)).is_none_or(|last| last.bounds.start <= start);
+        let is_whole =
+            directory.nearest(KeyPosition::before(&end)).is_none_or(|last| last.bounds.start <= start);
         (start, Self { end, range, leader, is_whole })
     }
 }
@@ -55,13 +57,13 @@ impl Routes {
     /// Returns the route of `key`. The empty key stands for the first one.
     #[must_use]
     pub fn at(&self, key: &[u8]) -> Option<Route<'_>> {
-        self.find(Place::at(key))
+        self.find(KeyPosition::at(key))
     }
 
     /// Returns the route of the keys right below `end`. An empty end means no upper bound.
     #[must_use]
     pub fn below(&self, end: &[u8]) -> Option<Route<'_>> {
-        self.find(Place::before(end))
+        self.find(KeyPosition::before(end))
     }
 
     /// Returns all routes, in the order of their keys.
@@ -81,7 +83,7 @@ impl Routes {
         self.alive.contains(&node)
     }
 
-    fn find(&self, place: Place<'_>) -> Option<Route<'_>> {
+    fn find(&self, place: KeyPosition<'_>) -> Option<Route<'_>> {
         let local = self.local.range::<[u8], _>((Unbounded, place.last_start())).next_back();
         if local.is_some_and(|(start, own)| own.is_whole && place.is_within(start, &own.end)) {
             return local.map(of_replica);

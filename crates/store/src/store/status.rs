@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{Boot, RangeId};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::{DiskIdentity, FirstVoters};
 
 use super::{PlacementStatus, RangeCounts, RuleStatus, SetBack, Store, Tolerance};
 use crate::command::bookmark::Bookmark;
@@ -13,9 +16,7 @@ use crate::command::layout::Layout;
 use crate::command::transaction::TransactionCounters;
 use crate::range::{Policy, RangeState};
 use crate::replica::{Now, Replica, ReplicaStatus};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{DiskIdentity, FirstVoters};
-use crate::types::{ClusterVersion, FIRST_RANGE};
+use crate::types::ClusterVersion;
 
 /// A snapshot of the observable state of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]

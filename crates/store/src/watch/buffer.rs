@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{self, AtomicUsize};
 
 use bytes::Bytes;
+use keys::Timestamp;
 
 use crate::command::request::{Content, Event, Limits};
-use crate::types::Timestamp;
 
 /// About how many bytes an event takes in each buffer that has it.
 const ENTRY_BYTES: usize = 16;

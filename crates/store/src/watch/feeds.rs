@@ -9,6 +9,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::Time;
 
 use super::pass::Pass;
@@ -16,7 +17,6 @@ use super::requests::{Asker, Purpose, Requests};
 use super::spans::Spans;
 use super::{Settings, WatchId};
 use crate::command::request::{Changes, ChangesPage, Token};
-use crate::types::{Bounds, Timestamp};
 
 /// A feed reads values while watches take at least one in this many of its events. Otherwise they read their own.
 const USEFUL: usize = 4;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Bounds;
 
 use crate::command::layout::{Layout, span_of};
-use crate::types::Bounds;
 
 /// With more prefixes than this, all keys count as local.
 const MAX_PREFIXES: usize = 1_024;

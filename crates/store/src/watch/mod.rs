@@ -36,10 +36,10 @@ pub use watches::Watches;
 
 use std::time::Duration;
 
+use keys::Timestamp;
 use thiserror::Error;
 
 use crate::command::request::{Event, LONGEST_WAIT, Limits, RequestError};
-use crate::types::Timestamp;
 
 /// Names a watch on its node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use keys::{Bounds, Timestamp};
+
 use crate::command::request::{Changes, ChangesPage, Request};
-use crate::types::{Bounds, Timestamp};
 
 /// A pass over a span.
 #[derive(Debug)]

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Bounds;
 
 use super::WatchId;
-use crate::types::Bounds;
 
 /// Finds watches by key.
 ///

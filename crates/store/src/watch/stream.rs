@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use keys::{Bounds, Timestamp};
 use raft::Time;
 
 use super::buffer::{Buffer, Memory, Shared};
@@ -16,7 +17,6 @@ use super::requests::{Purpose, Requests};
 use super::{LocalKeys, Response, Settings, WatchError, WatchId};
 use crate::command::request::{ChangesPage, Consistency, Content, Event, Limits, Query, Read, Request};
 use crate::mutant::{Mutant, planted};
-use crate::types::{Bounds, Timestamp};
 
 /// What a watch needs to get on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

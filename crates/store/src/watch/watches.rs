@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::Time;
 
 use super::buffer::{Memory, full_size};
@@ -15,7 +16,6 @@ use super::{LocalKeys, Response, Settings, Status, WatchError, WatchId};
 use crate::command::request::{
     self, ChangesPage, Content, Event, Reply, Request, RequestError, Token, check_span,
 };
-use crate::types::{Bounds, Timestamp};
 
 /// When to try again if the node has too many watches, in milliseconds.
 const FULL_MILLIS: u64 = 1_000;

@@ -1,10 +1,11 @@
 //! Tests of bookmarks.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::bookmark::Bookmark;
 use store::command::request::{Consistency, Reply, Request, RequestError};
 use store::mutant::Mutant;
-use store::types::{ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::cluster::world::World;
 use crate::cluster::{catches, get, put, value, written};

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::RangeId;
 use store::command::request::{Changes, ChangesPage, Operation, Reply, Request, RequestError, Write};
 use store::mutant::Mutant;
-use store::types::{Bounds, ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::cluster::ranges::{bytes, split};
 use crate::cluster::world::World;

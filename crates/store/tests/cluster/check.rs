@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, View};
+use storage::key::{decode_value, split_version, user_key, user_span};
 use store::command::request::{
     Condition, Consistency, Operation, Page, Query, Reply, Request, Scan, Test, Write, WriteOutcome,
 };
-use store::storage::engine::{Cursor, View};
-use store::storage::key::{decode_value, split_version, user_key, user_span};
-use store::types::Timestamp;
 
 use crate::cluster::client::{Done, Outcome};
 

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::Time;
 use store::command::request::{
     self, Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test,
     Token, Write, WriteOutcome,
 };
-use store::types::Timestamp;
 
 use crate::cluster::random::Random;
 use crate::cluster::world::World;

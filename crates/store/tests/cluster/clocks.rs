@@ -1,6 +1,6 @@
 //! Tests of wall clocks that are wrong or are set.
 
-use store::types::FIRST_RANGE;
+use storage::FIRST_RANGE;
 
 use crate::cluster::world::World;
 use crate::cluster::{put, written};

@@ -1,12 +1,13 @@
 //! Tests of a disk's cluster membership, which never changes once it is set.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Change, NodeId, RoleKind};
+use storage::FIRST_RANGE;
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
+use storage::memory::MemoryLogStore;
 use store::command::request::{Consistency, RequestError};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
-use store::storage::memory::MemoryLogStore;
 use store::store::{AdminError, AdminReply, AdminRequest, Roster};
-use store::types::{FIRST_RANGE, Timestamp};
 
 use crate::cluster::node::{disk, id};
 use crate::cluster::world::{CLUSTER, World};

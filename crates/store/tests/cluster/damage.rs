@@ -1,13 +1,14 @@
 //! Tests of lost disks and damaged entries.
 
+use keys::Timestamp;
 use raft::RoleKind;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::memory::{MemoryEngine, MemoryLogStore};
 use store::command::request::{Consistency, RequestError};
 use store::range::flushed_applied;
 use store::replica::ExitCode;
-use store::storage::engine::Engine;
-use store::storage::memory::{MemoryEngine, MemoryLogStore};
 use store::store::Start;
-use store::types::{FIRST_RANGE, Timestamp};
 
 use crate::cluster::check::Versions;
 use crate::cluster::node::{self, MemoryStore, disk};

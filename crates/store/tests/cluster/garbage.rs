@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::memory::MemoryEngine;
 use store::command::request::{Consistency, Operation, Request, RequestError, Write};
 use store::mutant::Mutant;
 use store::range::gc::flushed_threshold;
 use store::replica::Settings;
-use store::storage::engine::Engine;
-use store::storage::memory::MemoryEngine;
-use store::types::FIRST_RANGE;
 
 use crate::cluster::check::Versions;
 use crate::cluster::world::World;

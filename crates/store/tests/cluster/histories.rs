@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
 use store::command::request::{Consistency, Read, Reply, Request, RequestError, WriteOutcome};
-use store::storage::engine::Engine;
 use store::store::AdminRequest;
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::check::{Versions, check};
 use crate::cluster::client::{Client, Done, Outcome};

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use raft::{Envelope, Header, LogIndex, Peer, RangeId, Target, Time};
+use storage::{FIRST_RANGE, Ttl};
 use store::command::control::{AskTimers, ControlMessage, TimersPage};
 use store::command::request::{
     Condition, Consistency, LeaseId, Operation, Reply, Request, RequestError, Test, Write,
 };
 use store::mutant::Mutant;
 use store::store::{AdminRequest, NodeEnvelope};
-use store::types::{ClusterVersion, FIRST_RANGE, LeaseName, Ttl};
+use store::types::{ClusterVersion, LeaseName};
 
 use crate::cluster::node::{disk, id};
 use crate::cluster::ranges::{bytes, split};

@@ -7,10 +7,11 @@ use raft::{
     Body, Boot, CampaignId, Change, DiskId, Envelope, Header, Heartbeat, LogIndex, LogPosition, Message,
     NodeId, Peer, ReplicaId, Round, Target, Term, VoteRequest,
 };
+use storage::FIRST_RANGE;
+use storage::log_store::{DiskIdentity, LogItem};
 use store::command::request::{Consistency, Reply, Request, RequestError};
-use store::storage::log_store::{DiskIdentity, LogItem};
 use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::node::disk;
 use crate::cluster::ranges::numbered;

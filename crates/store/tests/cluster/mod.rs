@@ -35,11 +35,11 @@ mod workers;
 mod world;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::request::{
     self, Consistency, Operation, Query, Read, Reply, Request, Write, WriteOutcome,
 };
 use store::mutant::{Mutant, Planted};
-use store::types::Timestamp;
 
 use world::World;
 

@@ -4,15 +4,16 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use raft::{DiskId, NodeId};
+use storage::FIRST_RANGE;
+use storage::engine::{Engine, Span};
+use storage::key::{local_span, user_span};
+use storage::log_store::{LogReader, LogStore};
+use storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::replica::{Compaction, Now, Settings, SnapshotEvent};
 use store::snapshot;
 use store::snapshot_worker::{self, SnapshotWorker, finish_open_intents};
-use store::storage::engine::{Engine, Span};
-use store::storage::key::{local_span, user_span};
-use store::storage::log_store::{LogReader, LogStore};
-use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::store::{BatchSeq, Planned, Start, Store, StoreCall};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::random::Random;
 

@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use raft::Change;
+use storage::FIRST_RANGE;
+use storage::engine::{Cursor, Engine, View};
+use storage::key::user_span;
 use store::command::layout::{Drain, LayoutChange, Site};
 use store::command::request::{Consistency, Reply, Request, RequestError};
 use store::replica::Settings;
 use store::snapshot::pace::Urgency;
-use store::storage::engine::{Cursor, Engine, View};
-use store::storage::key::user_span;
 use store::store::{AdminError, AdminReply, AdminRequest, Listed, PlacementStatus, Tolerance};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::node::{disk, id};
 use crate::cluster::ranges::{bytes, numbered, split};

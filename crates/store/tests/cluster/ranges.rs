@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Body, Change, Envelope, Header, LostDisk, Message, Peer, RangeId, RoleKind, Target};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::key::{version, version_prefix};
 use store::command::request::{
     self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
 };
 use store::replica::{ReplicaStatus, Settings};
-use store::storage::engine::Engine;
-use store::storage::key::{version, version_prefix};
 use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, RangeCounts};
-use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::cluster::node::id;
 use crate::cluster::world::World;

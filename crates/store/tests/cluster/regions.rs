@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use storage::FIRST_RANGE;
 use store::command::layout::{Drain, LayoutChange, Places, RegionsChange, Rule};
 use store::command::request::{self, Consistency, Reply, Request, RequestError};
 use store::mutant::Mutant;
 use store::store::{AdminRequest, Listed, RuleState, RuleStatus};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::node::id;
 use crate::cluster::placement::cluster;

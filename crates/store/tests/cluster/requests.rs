@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::RoleKind;
+use storage::FIRST_RANGE;
 use store::store::{AdminRequest, Alone};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
 };
 
-use store::types::Timestamp;
+use keys::Timestamp;
 
 use crate::cluster::node;
 use crate::cluster::ranges::{bytes, numbered};

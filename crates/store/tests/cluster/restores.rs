@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use storage::memory::{MemoryEngine, MemoryLogStore};
 use store::command::layout::LayoutChange;
 use store::command::request::{Consistency, Operation, Reply, Request, RequestError, Write};
 use store::range::Merging;
-use store::storage::memory::{MemoryEngine, MemoryLogStore};
 use store::store::SetBack;
 use store::types::ClusterVersion;
 

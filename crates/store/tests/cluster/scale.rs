@@ -7,16 +7,18 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use keys::{Bounds, Timestamp};
 use raft::{Change, ChangeError, LogIndex, MAX_MEMBERS, Peer, RangeId, ReplicaId, Term};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
 use store::command::control::ControlMessage;
 use store::command::directory::{Description, Seat};
 use store::command::request::RequestError::{Busy, NoLeader, NotLeader, OutcomeUnknown};
 use store::command::request::{Reply, Request, RequestError, Token};
 use store::replica::{MAX_RANGES, Settings};
 use store::snapshot_worker;
-use store::storage::engine::Engine;
 use store::store::{AdminError, AdminReply, AdminRequest, Routes};
-use store::types::{Bounds, ClusterVersion, FIRST_RANGE, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::cluster::cost::Cost;
 use crate::cluster::node::{disk, id};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::FollowerState;
+use storage::engine::Engine;
 use store::command::request::{Consistency, Request, RequestError};
-use store::storage::engine::Engine;
 use store::types::ClusterVersion;
 
 use crate::cluster::node;

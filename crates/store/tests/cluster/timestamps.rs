@@ -1,9 +1,10 @@
 //! Timestamps far from the oracle, at the moments at which overlapping requests and spares could go wrong.
 
+use keys::Timestamp;
+use storage::FIRST_RANGE;
 use store::command::request::{Consistency, Reply, Request};
 use store::mutant::Mutant;
 use store::store::AdminRequest;
-use store::types::{FIRST_RANGE, Timestamp};
 
 use crate::cluster::node::id;
 use crate::cluster::placement::cluster;

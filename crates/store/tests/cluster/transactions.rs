@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use keys::Timestamp;
 use store::command::request::{
     self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
     Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
 use store::mutant::Mutant;
-use store::types::{ClusterVersion, Timestamp};
+use store::types::ClusterVersion;
 
 use crate::cluster::ranges::{bytes, numbered, split};
 use crate::cluster::world::World;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use keys::{Bounds, KeyPosition};
 use store::command::request::{Content, RequestError, Token};
 use store::mutant::Mutant;
-use store::types::{Bounds, Place};
 use store::watch::{LocalKeys, Response, Settings, WatchError, WatchId, Watches};
 
 use crate::cluster::ranges::bytes;
@@ -30,8 +30,8 @@ impl Watching {
     fn step(&mut self) {
         let Self { world, watches, sent } = self;
         for (token, request) in watches.poll_requests(world.time) {
-            let at = match request.place() {
-                Some(Place::At(key)) => world.leader_with(&String::from_utf8_lossy(key)),
+            let at = match request.position() {
+                Some(KeyPosition::At(key)) => world.leader_with(&String::from_utf8_lossy(key)),
                 _ => world.leader().unwrap(),
             };
             sent.insert(world.request(at, request), token);

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 use store::command::request::{Consistency, Token};
-use store::storage::engine::Engine;
-use store::storage::log_store::LogReader;
 use store::store::{Work, Workers};
 
 use crate::cluster::world::World;

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKind, Time};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
 use store::command::request::{self, Reply, Request, RequestError, Token};
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, Settings, SnapshotEvent};
 use store::snapshot::pace::Urgency;
 use store::snapshot_worker::ChunkMessage;
-use store::storage::engine::Engine;
 use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
-use store::types::{ClusterVersion, FIRST_RANGE};
+use store::types::ClusterVersion;
 
 use crate::cluster::cost::{Cost, timed};
 use crate::cluster::node::{MemoryStore, Node, disk, id};

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use keys::Timestamp;
 use proto::v1;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::consistency::Level;
 use proto::v1::error_detail::Kind;
+use storage::Ttl;
 use store::command::request::{
     self, ChangesPage, Consistency, Content, Event, Query, Read, Reply, Request, RequestError, Versioned,
 };
-use store::types::{ClusterVersion, Timestamp, Ttl};
+use store::types::ClusterVersion;
 
 use crate::api::Executor;
 

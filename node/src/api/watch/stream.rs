@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Fuse};
 use futures_util::{FutureExt, Stream};
+use keys::{Bounds, Timestamp};
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::error_detail::Kind;
 use proto::v1::{ChangesRequest, ErrorDetail, NoLeader, WatchRequest, WatchResponse};
 use store::command::request::RequestError;
-use store::types::{Bounds, Timestamp};
 use store::watch::{WatchError, WatchId};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use tonic::{Request, Response, Status};

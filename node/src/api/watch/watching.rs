@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::task::Waker;
 
+use keys::{Bounds, Timestamp};
 use raft::Time;
 use store::command::request::{self, Reply, Request, RequestError, Token};
-use store::types::{Bounds, Timestamp};
 use store::watch::{Response, Settings, Status, WatchError, WatchId, Watches};
 
 use super::{Driver, Machine, reads};

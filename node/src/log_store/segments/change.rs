@@ -12,7 +12,7 @@ use raft::codec::{
     decode_hard_state, decode_snapshot_meta, encode_entry, encode_hard_state, encode_snapshot_meta,
 };
 use raft::{Entry, HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogItem};
+use storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 
 use super::record::{Cursor, HEAD};
 use crate::disk::Cause;

@@ -6,8 +6,8 @@ use std::ops::RangeBounds;
 
 use bytes::Bytes;
 use raft::{HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogItem, StoredReplica};
-use store::types::LookupMap;
+use storage::LookupMap;
+use storage::log_store::{DiskIdentity, FirstVoters, LogItem, StoredReplica};
 
 use super::change::{Change, Encoder, LogChange, Place};
 use crate::disk::Cause;

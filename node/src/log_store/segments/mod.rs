@@ -28,7 +28,7 @@ mod tail;
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use store::storage::log_store::{LogBatch, LogItem, LogShape, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogItem, LogShape, LogStore, LogStoreError};
 
 use self::change::Encoder;
 use self::cleaner::Cleaner;

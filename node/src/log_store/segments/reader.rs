@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use bytes::Bytes;
 use raft::codec::decode_entry;
 use raft::{Entry, LogIndex, RangeId, ReplicaId};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
+use storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
 
 use super::Shared;
 use super::change::{Place, verify};

@@ -78,7 +78,7 @@ impl Bottommost {
 mod tests {
     use std::thread;
 
-    use store::storage::engine::{Batch, Engine, Span};
+    use storage::engine::{Batch, Engine, Span};
     use tempfile::TempDir;
 
     use super::*;

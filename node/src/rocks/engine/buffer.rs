@@ -8,8 +8,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use rocksdb::WriteBatch;
 use rustc_hash::{FxBuildHasher, FxHashSet};
-use store::storage::engine::{Batch, Change, EngineError};
-use store::storage::key::filter_prefix;
+use storage::engine::{Batch, Change, EngineError};
+use storage::key::filter_prefix;
 
 /// The buffer is full at this many changes, or at this size in bytes. Draining it then takes about a millisecond.
 const FULL: (usize, usize) = (1_024, 256 << 10);
@@ -111,12 +111,12 @@ impl State {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use keys::Timestamp;
     use rand::rngs::StdRng;
     use rand::{RngExt, SeedableRng};
-    use store::storage::engine::{Cursor, Engine, Span, View};
-    use store::storage::key::{version, versions_span};
-    use store::storage::memory::MemoryEngine;
-    use store::types::Timestamp;
+    use storage::engine::{Cursor, Engine, Span, View};
+    use storage::key::{version, versions_span};
+    use storage::memory::MemoryEngine;
     use tempfile::TempDir;
 
     use super::*;

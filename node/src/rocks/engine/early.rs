@@ -182,7 +182,7 @@ impl Rules {
 mod tests {
     use std::ops::Range;
 
-    use store::storage::engine::{Batch, Engine, View};
+    use storage::engine::{Batch, Engine, View};
     use tempfile::TempDir;
 
     use super::*;

@@ -1,12 +1,12 @@
 //! Estimates the size of entries from RocksDB's statistics, without reading them.
 
 use rocksdb::Range;
-use store::storage::engine::{Estimate, Span};
+use storage::engine::{Estimate, Span};
 
 use super::{Shared, references};
 use crate::disk::Cause;
 
-/// Implements [`Engine::estimate`](store::storage::engine::Engine::estimate).
+/// Implements [`Engine::estimate`](storage::engine::Engine::estimate).
 pub(super) fn of(engine: &Shared, spans: &[Span]) -> Result<Estimate, Cause> {
     let (database, listed) = (&engine.database, engine.database.tables()?);
     let spans = || spans.iter().filter(|span| !span.is_empty());

@@ -1,4 +1,4 @@
-//! The compaction filter, which drops [garbage](store::storage::garbage).
+//! The compaction filter, which drops [garbage](storage::garbage).
 //!
 //! RocksDB reads every large value to show it to a filter, although compactions only move references to them. So a
 //! database with many large values has no filter, and leaves its garbage to the sweeps.
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rocksdb::compaction_filter::CompactionFilter;
 use rocksdb::{CompactionDecision, Options};
-use store::storage::garbage::{Collector, Filter};
+use storage::garbage::{Collector, Filter};
 
 use crate::disk::Cause;
 use crate::rocks::database::Database;
@@ -62,10 +62,10 @@ impl CompactionFilter for GarbageFilter {
 mod tests {
     use std::ops::RangeInclusive;
 
+    use keys::Timestamp;
     use rocksdb::{BottommostLevelCompaction, CompactOptions};
-    use store::storage::engine::{Batch, Engine, View};
-    use store::storage::key::{user_span, version};
-    use store::types::Timestamp;
+    use storage::engine::{Batch, Engine, View};
+    use storage::key::{user_span, version};
     use tempfile::TempDir;
 
     use crate::rocks::database::LARGE_VALUE;

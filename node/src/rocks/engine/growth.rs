@@ -103,7 +103,7 @@ impl Growth {
 mod tests {
     use bytes::Bytes;
     use rand::RngExt;
-    use store::storage::engine::{Batch, Engine, Span};
+    use storage::engine::{Batch, Engine, Span};
     use tempfile::TempDir;
 
     use super::*;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use rocksdb::{IngestExternalFileOptions, SstFileWriter};
-use store::storage::engine::{Engine, EngineError, IngestEntry, Span};
+use storage::engine::{Engine, EngineError, IngestEntry, Span};
 
 use super::{RocksEngine, is_empty};
 use crate::disk::{Cause, create_folder, sync_folder};

@@ -24,14 +24,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use rocksdb::{
     BottommostLevelCompaction, CompactOptions, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch,
     WriteOptions,
 };
-use store::storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
-use store::storage::garbage::Dropped;
-use store::storage::key::filter_prefix;
-use store::types::Timestamp;
+use storage::engine::{Batch, Cursor, Engine, EngineError, Estimate, IngestEntry, Span, View};
+use storage::garbage::Dropped;
+use storage::key::filter_prefix;
 
 use self::bottommost::Bottommost;
 use self::buffer::Buffer;

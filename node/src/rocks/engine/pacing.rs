@@ -156,10 +156,10 @@ impl Load {
 mod tests {
     use std::sync::mpsc;
 
+    use keys::Timestamp;
     use rocksdb::WriteBatch;
-    use store::storage::engine::{Engine, Span};
-    use store::storage::key::version;
-    use store::types::Timestamp;
+    use storage::engine::{Engine, Span};
+    use storage::key::version;
     use tempfile::TempDir;
 
     use super::*;

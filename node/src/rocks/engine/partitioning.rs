@@ -51,9 +51,9 @@ impl Partitioning {
 mod tests {
     use std::ops::Range;
 
-    use store::storage::engine::{Batch, Engine, Span, View};
-    use store::storage::key::version;
-    use store::types::Timestamp;
+    use keys::Timestamp;
+    use storage::engine::{Batch, Engine, Span, View};
+    use storage::key::version;
     use tempfile::TempDir;
 
     use super::*;

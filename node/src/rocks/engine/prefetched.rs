@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use store::storage::key::filter_prefix;
+use storage::key::filter_prefix;
 
 /// The most bytes to keep. That is enough for two thousand small entries.
 const MAX_BYTES: usize = 1 << 20;
@@ -80,12 +80,12 @@ impl Prefetched {
 
 #[cfg(test)]
 mod tests {
+    use keys::Timestamp;
     use rand::rngs::StdRng;
     use rand::{RngExt, SeedableRng};
-    use store::storage::engine::{Batch, Engine};
-    use store::storage::key::version;
-    use store::storage::memory::MemoryEngine;
-    use store::types::Timestamp;
+    use storage::engine::{Batch, Engine};
+    use storage::key::version;
+    use storage::memory::MemoryEngine;
     use tempfile::TempDir;
 
     use super::*;

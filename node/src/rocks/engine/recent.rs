@@ -57,9 +57,9 @@ impl Recent {
 mod tests {
     use std::thread;
 
-    use store::storage::engine::{Batch, Engine};
-    use store::storage::key::version;
-    use store::types::Timestamp;
+    use keys::Timestamp;
+    use storage::engine::{Batch, Engine};
+    use storage::key::version;
     use tempfile::TempDir;
 
     use crate::rocks::{EngineSettings, RocksEngine};

@@ -1,6 +1,6 @@
 //! Estimates which keys the large values belong to. They are in files of their own, and RocksDB does not report that.
 
-use store::storage::engine::Span;
+use storage::engine::Span;
 
 use crate::rocks::database::LARGE_VALUE;
 use crate::rocks::tables::{Table, Tables};

@@ -3,7 +3,7 @@
 //! In the youngest level, such a compaction rewrites the whole next one. If every flush caused one, writes would be half
 //! as fast. The mere share of removals in a table says nothing about the space that they free: see `early`.
 
-use store::storage::key::{Tag, etcd};
+use storage::key::{Tag, etcd};
 
 /// The least number of removals in a long row. Any value ends a row, and a sweep of versions beside writers leaves a few
 /// between its removals.
@@ -74,9 +74,10 @@ impl compaction_trigger::Trigger for Removals {
 #[cfg(test)]
 mod tests {
     use compaction_trigger::Trigger;
+    use keys::Timestamp;
     use rocksdb::WriteBatch;
-    use store::storage::key::{Local, local, version};
-    use store::types::{FIRST_RANGE, Timestamp};
+    use storage::FIRST_RANGE;
+    use storage::key::{Local, local, version};
     use tempfile::TempDir;
 
     use super::*;

@@ -4,7 +4,7 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
-use store::storage::key::filter_prefix;
+use storage::key::filter_prefix;
 
 use super::growth::MaxScale;
 use super::pacing;

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rocksdb::Options;
-use store::storage::engine::{Engine, EngineError, Span};
+use storage::engine::{Engine, EngineError, Span};
 
 use super::filter::Filtering;
 use super::ingest::{Files, refused};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
 use self_cell::self_cell;
-use store::storage::engine::{Cursor, EngineError, Span, View};
+use storage::engine::{Cursor, EngineError, Span, View};
 
 use super::prefetched::{Prefetched, Seek};
 use crate::disk::Cause;
@@ -38,7 +38,7 @@ impl RocksView {
         Self { pinned, prefetched: Some(Arc::default()), failure: None }
     }
 
-    /// Implements [`Engine::prefetch_version`](store::storage::engine::Engine::prefetch_version).
+    /// Implements [`Engine::prefetch_version`](storage::engine::Engine::prefetch_version).
     pub(super) fn prefetch_version(&self, version: &[u8]) -> Result<(), EngineError> {
         let Some(prefetched) = &self.prefetched else { return Ok(()) };
         let found = self.search(version, |key, value| Seek::new(version, Some((key, value))))?;
@@ -179,9 +179,9 @@ impl Cursor for RocksCursor<'_> {
 
 #[cfg(test)]
 mod tests {
-    use store::storage::engine::{Batch, Engine};
-    use store::storage::key::version;
-    use store::types::Timestamp;
+    use keys::Timestamp;
+    use storage::engine::{Batch, Engine};
+    use storage::key::version;
     use tempfile::TempDir;
 
     use crate::rocks::{EngineSettings, RocksEngine};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raft::codec::{encode_entry, encode_hard_state, encode_snapshot_meta};
 use raft::{HardState, LogIndex, LogWrite, RangeId, SnapshotMeta};
 use rocksdb::WriteBatch;
-use store::storage::log_store::{LogBatch, LogItem, LogShape};
+use storage::log_store::{LogBatch, LogItem, LogShape};
 
 use super::key::{self, Kind};
 use super::record;

@@ -13,7 +13,7 @@ use rocksdb::{
     BlockBasedOptions, BottommostLevelCompaction, Cache, CompactOptions, DBRecoveryMode, Options, WriteBatch,
     WriteOptions,
 };
-use store::storage::log_store::{LogBatch, LogReader, LogShape, LogStore, LogStoreError};
+use storage::log_store::{LogBatch, LogReader, LogShape, LogStore, LogStoreError};
 
 use super::database::{self, Database};
 use super::levels::Gauge;

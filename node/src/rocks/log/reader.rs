@@ -6,7 +6,7 @@ use bytes::Bytes;
 use raft::codec::{decode_entry, decode_hard_state, decode_snapshot_meta};
 use raft::{Entry, HardState, LogIndex, RangeId, ReplicaId, SnapshotMeta};
 use rocksdb::{DBRawIterator, ReadOptions};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
+use storage::log_store::{DiskIdentity, FirstVoters, LogReader, LogStoreError, StoredReplica};
 
 use super::key::{self, Kind};
 use super::record;

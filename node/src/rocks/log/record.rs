@@ -6,7 +6,7 @@
 use bytes::{Buf, BufMut, Bytes};
 use raft::codec::DecodeError;
 use raft::{ClusterId, DiskId, NodeId};
-use store::storage::log_store::{DiskIdentity, FirstVoters, LogStoreError};
+use storage::log_store::{DiskIdentity, FirstVoters, LogStoreError};
 
 const CHECKSUM: usize = 4;
 

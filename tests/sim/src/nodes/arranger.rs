@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
 use store::command::control::ControlMessage;
 use store::command::effects::MergeStep;
 use store::command::layout::{Drain, LayoutChange, Site};
 use store::command::request::Request;
 use store::range::{FIRST_USER_RANGE, RangeKind};
 use store::store::NodeEnvelope;
-use store::types::FIRST_RANGE;
 
 use super::ambush::Ambush;
 use super::coverage::Mark;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::RangeId;
+use storage::engine::Engine;
 use store::command::effects::{Body, Effects};
 use store::command::transaction::{Failure, Found, Message, TxnStep, Vote};
 use store::range::read::Reader;
-use store::storage::engine::Engine;
-use store::types::Timestamp;
 
 use super::check::ensure;
 use super::model::within;

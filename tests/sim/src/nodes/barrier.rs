@@ -1,9 +1,9 @@
 //! Raises and tests the barrier, and checks what it promises.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::effects::Body;
 use store::command::request::{Condition, Consistency, Read, Reply, Request, Test, Write, WriteOutcome};
-use store::types::Timestamp;
 
 use super::check::ensure;
 use super::history::{Done, Outcome, timestamp};

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::effects::{Body, Effects};
 use store::command::request::{
     Consistency, Limits, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
     WriteOutcome,
 };
-use store::types::Timestamp;
 
 use super::history::{Done, Outcome, Seen, earlier, timestamp};
 use super::model::{Changes, Model, crosses, is_invalid, within};

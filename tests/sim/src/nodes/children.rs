@@ -2,9 +2,9 @@
 //! checked where they apply.
 
 use raft::{Entry, LogIndex, Payload, RangeId, RoleKind};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::command::effects::{Body, decode};
 use store::range::RangeState;
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 
 use super::disks::{flushed, stored};
 use super::removals::removed;

@@ -2,12 +2,14 @@
 //! known or can no longer be learned.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{NodeId, RoleKind};
+use storage::FIRST_RANGE;
 use store::command::effects::{Effects, Record};
 use store::command::request::{
     Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Write, WriteOutcome,
 };
-use store::types::{ClusterVersion, FIRST_RANGE, Timestamp};
+use store::types::ClusterVersion;
 
 use super::coverage::Mark;
 use super::event::Event;
@@ -280,7 +282,7 @@ impl World {
 
     /// Returns the hosts that consider themselves the leader of a request's range.
     fn leaders_for(&self, request: &Request) -> Vec<usize> {
-        let range = request.place().map_or(FIRST_RANGE, |place| self.monitor.range_at(place));
+        let range = request.position().map_or(FIRST_RANGE, |position| self.monitor.range_at(position));
         let leads = |host: &usize| {
             self.replica(*host, range).is_some_and(|status| status.raft.role == RoleKind::Leader)
         };

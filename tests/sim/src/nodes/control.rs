@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use keys::Timestamp;
 use raft::{Body, Message, NodeId, RoleKind, Term};
+use storage::FIRST_RANGE;
 use store::command::control::ControlMessage;
 use store::range::RangeKind;
 use store::store::NodeEnvelope;
-use store::types::{FIRST_RANGE, Timestamp};
 
 use super::world::World;
 use crate::kit::Violation;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, Payload, RangeId, RoleKind, Term};
+use storage::FIRST_RANGE;
+use storage::log_store::{LogReader, LogStore, StoredReplica};
+use storage::memory::MemoryEngine;
 use store::command::layout::Drain;
 use store::range::{RangeKind, flushed_applied};
 use store::replica::ReplicaStatus;
-use store::storage::log_store::{LogReader, LogStore, StoredReplica};
-use store::storage::memory::MemoryEngine;
-use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::Event;

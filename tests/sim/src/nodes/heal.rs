@@ -1,8 +1,8 @@
 //! The end of a run: all faults end, and the nodes must recover on their own.
 
 use raft::{NodeId, RangeId, Status};
+use storage::FIRST_RANGE;
 use store::store::RuleState;
-use store::types::FIRST_RANGE;
 
 use super::client::Client;
 use super::cut_link::CutLink;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use keys::Timestamp;
 use store::command::request::{Consistency, Reply, Request, RequestError, WriteOutcome};
-use store::types::Timestamp;
 
 /// The outcome of a request.
 #[derive(Clone, Debug)]

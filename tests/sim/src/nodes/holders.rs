@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
 use store::command::effects::Body;
 use store::command::request::{
     Condition, LeaseId, Operation, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
 use store::mutant::Mutant;
-use store::types::{Timestamp, Ttl};
 
 use super::check::ensure;
 use super::coverage::Mark;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raft::{DiskId, LogIndex, NodeId, RangeId};
+use storage::log_store::{LogReader, LogStore};
+use storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::replica::{Now, SnapshotEvent};
 use store::snapshot_worker::SnapshotWorker;
-use store::storage::log_store::{LogReader, LogStore};
-use store::storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::store::{BatchSeq, Store, StoreCall};
 
 use super::control::Told;

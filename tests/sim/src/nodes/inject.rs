@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
+use storage::memory::DiskFault;
 use store::range::RangeKind;
-use store::storage::memory::DiskFault;
 use store::store::AdminRequest;
-use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::Event;

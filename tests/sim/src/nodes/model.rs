@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::Ttl;
 use store::command::effects::{Body, Change, Effects};
 use store::command::request::{Condition, Content, Event, Operation, Test, Write};
 use store::command::transaction::{Commit, Lock};
-use store::types::{Bounds, Timestamp, Ttl};
 
 use super::local::LocalRules;
 

@@ -4,15 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use keys::{KeyPosition, Timestamp};
 use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::memory::{MemoryEngine, MemoryView};
 use store::command::effects::{Body, Effects, decode};
 use store::command::transaction::Lock;
 use store::mutant;
 use store::range::{Descriptor, RangeKind, RangeState, apply, state_hash};
 use store::replica::Settings;
-use store::storage::engine::Engine;
-use store::storage::memory::{MemoryEngine, MemoryView};
-use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::arranger::Turn;
 use super::atomicity::Promises;
@@ -192,11 +193,11 @@ impl Monitor {
 
     /// Returns the range that has a key.
     pub fn range_of(&self, key: &[u8]) -> RangeId {
-        self.range_at(Place::at(key))
+        self.range_at(KeyPosition::at(key))
     }
 
     /// Returns the range that a request for this place is routed to.
-    pub fn range_at(&self, place: Place<'_>) -> RangeId {
+    pub fn range_at(&self, place: KeyPosition<'_>) -> RangeId {
         self.user_ranges()
             .find(|(_, reference)| reference.descriptor().contains(place))
             .map_or(FIRST_RANGE, |(range, _)| range)

@@ -1,9 +1,9 @@
 //! Rules of moves and merges that the logs must show.
 
 use raft::RangeId;
+use storage::FIRST_RANGE;
 use store::command::effects::{Body, Effects, MergeStep};
 use store::range::RangeKind;
-use store::types::FIRST_RANGE;
 
 use super::arranger::Turn;
 use super::check::ensure;

@@ -1,12 +1,12 @@
 //! Checks the replicas of a host after it has done something, and reports what they applied to the monitor.
 
 use raft::{LogIndex, LogPosition, RangeId, RoleKind};
+use storage::engine::{Cursor, Engine, View};
+use storage::key::user_span;
+use storage::log_store::{LogReader, LogStore};
+use storage::memory::MemoryEngine;
 use store::range::{Applied, state_hash};
 use store::replica::ReplicaStatus;
-use store::storage::engine::{Cursor, Engine, View};
-use store::storage::key::user_span;
-use store::storage::log_store::{LogReader, LogStore};
-use store::storage::memory::MemoryEngine;
 
 use super::coverage::Mark;
 use super::host::NodeStore;

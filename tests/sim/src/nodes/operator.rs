@@ -4,8 +4,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use raft::{Change, ChangeError, Configuration, LogPosition, MemberRole, NodeId, Status};
+use storage::FIRST_RANGE;
 use store::store::{AdminError, AdminReply, AdminRequest};
-use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::Event;

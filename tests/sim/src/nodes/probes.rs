@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{KeyPosition, Timestamp};
 use raft::{LogIndex, RangeId, Term};
+use storage::FIRST_RANGE;
 use store::command::control::{ControlMessage, RequestId, TimestampRequest};
 use store::command::request::{
     Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
 };
 use store::command::transaction::{Lock, Message, TxnStep};
-use store::types::{FIRST_RANGE, Place, Timestamp};
 
 use super::check::ensure;
 use super::coverage::Mark;
@@ -203,7 +204,7 @@ impl World {
             (Expected::Proven(key, issued), Ok(_)) => {
                 let replicas = self.replicas(host).into_iter();
                 let holder =
-                    replicas.filter(|of| of.is_initialized && of.descriptor.contains(Place::at(key)));
+                    replicas.filter(|of| of.is_initialized && of.descriptor.contains(KeyPosition::at(key)));
                 let applied = holder.map(|status| status.applied.timestamp).max();
                 (applied >= Some(*issued), "only a log proves that a transaction is unknown")
             }

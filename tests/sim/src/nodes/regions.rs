@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
 use store::command::layout::{LayoutChange, Places, RegionsChange, Rule};
 use store::command::request::Request;
-use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::workload::{KEYS, key};

@@ -1,10 +1,10 @@
 //! Rules for the coming and going of replicas on a host.
 
 use raft::{NodeId, RangeId, ReplicaId, SnapshotMeta};
+use storage::engine::{Cursor, Engine, Span, View};
+use storage::key::{local_span, user_span};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::range::{RangeKind, RangeState};
-use store::storage::engine::{Cursor, Engine, Span, View};
-use store::storage::key::{local_span, user_span};
-use store::storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 
 use super::check::ensure;
 use super::coverage::Mark;

@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::RangeId;
+use storage::FIRST_RANGE;
 use store::command::effects::{Body, Effects, Record};
 use store::command::request::{Attempt, Limits};
 use store::range::Hold;
 use store::range::gc::LEAST_RETENTION;
-use store::types::{FIRST_RANGE, Timestamp};
 
 use crate::kit::Violation;
 

@@ -1,9 +1,9 @@
 //! The shell around the store of a host: handles its output and reports completions.
 
 use raft::{Body, Message, Payload};
+use storage::engine::Engine;
 use store::command::control::ControlMessage;
 use store::command::request::{Request, Token};
-use store::storage::engine::Engine;
 use store::store::{BatchSeq, NodeEnvelope, Output, Planned};
 
 use super::coverage::Mark;

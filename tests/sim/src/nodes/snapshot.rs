@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use raft::NodeId;
+use storage::log_store::{LogReader, LogStore};
 use store::range::flushed_applied;
 use store::replica::{SnapshotEvent, StoreFault};
 use store::snapshot_worker::{ChunkMessage, SnapshotWorker, finish_open_intents};
-use store::storage::log_store::{LogReader, LogStore};
 use store::store::StoreCall;
 
 use super::coverage::Mark;

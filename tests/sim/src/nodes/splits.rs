@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::LOWEST_KEY;
 use raft::RangeId;
 use store::command::request::{Reply, Request, RequestError};
-use store::types::LOWEST_KEY;
 
 use super::ambush::Ambush;
 use super::coverage::Mark;

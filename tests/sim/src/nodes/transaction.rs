@@ -1,11 +1,11 @@
 //! The transactions of clients. Each is a series of requests, which is repeated until it commits.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::request::{
     Condition, Consistency, Query, Read, Reply, Request, RequestError, Scan, Test, Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
-use store::types::Timestamp;
 
 use super::coverage::Mark;
 use super::history::{Outcome, timestamp};

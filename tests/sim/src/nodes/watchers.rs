@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::Time;
 use store::command::request::{
     Content, Event as Change, Query, Read, Reply, Request, RequestError, Token, WriteOutcome,
 };
-use store::types::{Bounds, Timestamp};
 use store::watch::{Response, Settings, WatchError, WatchId, Watches};
 
 use super::check::ensure;

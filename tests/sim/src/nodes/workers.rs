@@ -1,7 +1,7 @@
 //! The threads that share the work of a store. They take turns at random, a range at a time.
 
-use store::storage::engine::Engine;
-use store::storage::log_store::LogReader;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 use store::store::{Work, Workers};
 
 use super::coverage::{Coverage, Mark};

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Request, Scan, Test, Write,
 };
 use store::range::Descriptor;
-use store::types::Timestamp;
 
 use super::model::{contradict, within};
 use super::world::World;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Change, ClusterId, LogIndex, NodeId, RangeId, RoleKind, Status, Term};
+use storage::FIRST_RANGE;
 use store::command::request::{RequestError, Token};
 use store::replica::ReplicaStatus;
 use store::store::AdminRequest;
-use store::types::{FIRST_RANGE, Timestamp};
 
 use super::arranger::Echoes;
 use super::barrier::Barrier;

@@ -2,10 +2,10 @@
 
 use operator_plan::{Action, Change, Failure, NodeId, Position, Uid, Volume};
 use raft::{ChangeError, LogIndex, LogPosition, Term, TransferError};
+use storage::FIRST_RANGE;
 use store::command::layout::{LayoutChange, Site};
 use store::command::request::{Request, Token};
 use store::store::{AdminError, AdminReply, AdminRequest};
-use store::types::FIRST_RANGE;
 
 use super::coverage::Mark;
 use super::event::{Call, Event, NodeRequest, Process, Seen, Write};

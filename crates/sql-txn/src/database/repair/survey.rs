@@ -115,7 +115,7 @@ impl Survey {
                 self.orphans.push((table, storage));
             }
             ids = ids.max(Some(table.max(storage)));
-            rest.start = keys::prefix_end(&prefix).into();
+            rest.start = ::keys::prefix_end(&prefix).into();
         }
         self.highest_id = ids.map(i64::from);
         Ok(())
@@ -173,7 +173,10 @@ impl Survey {
                 key
             });
             let (low, high) = if first < last { (&first, &last) } else { (&last, &first) };
-            ends.push((Span { start: low.clone().into(), end: keys::prefix_end(high).into() }, first < last));
+            ends.push((
+                Span { start: low.clone().into(), end: ::keys::prefix_end(high).into() },
+                first < last,
+            ));
         }
         for (span, reverse) in ends {
             if let Some((_, row)) = self.first(span, reverse).await? {

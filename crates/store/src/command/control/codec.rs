@@ -2,12 +2,12 @@
 //! [`effects`](crate::command::effects).
 
 use bytes::Bytes;
+use keys::Bounds;
 use placement::MoveStep;
 use raft::codec::MAX_MESSAGES;
 use raft::{Boot, LogIndex, MAX_MEMBERS, NodeId, RangeId};
 
 use super::{Alive, ControlMessage, Fence, Hearing, Order, RequestId, TimestampBlock, TimestampRequest};
-use crate::types::Bounds;
 use crate::types::codec::{Malformed, Reader, Writer};
 
 const ALIVE: u8 = 1;

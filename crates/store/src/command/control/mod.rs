@@ -10,13 +10,13 @@ pub use inventory::{Inventory, InventoryItem};
 pub use timers::{AskTimers, TimersPage};
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use placement::MoveStep;
 use raft::{Boot, LogIndex, LogPosition, NodeId, RangeId};
 
 use crate::command::directory::Description;
 use crate::command::effects::SessionUse;
 use crate::command::transaction::Message;
-use crate::types::{Bounds, Timestamp};
 
 /// A message from one store to another.
 #[derive(Clone, PartialEq, Eq, Debug)]

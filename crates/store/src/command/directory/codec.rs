@@ -1,10 +1,10 @@
 //! Encoding of descriptions, as in [`effects`](crate::command::effects).
 
 use bytes::Bytes;
+use keys::Bounds;
 use raft::{LogIndex, NodeId, RangeId, ReplicaId, Term};
 
 use super::{Description, Seat};
-use crate::types::Bounds;
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
 
 /// The bits of the byte before the size. The stored size only follows that if it differs.

@@ -1,8 +1,7 @@
 //! What the leader of a range says about it.
 
+use keys::Bounds;
 use raft::{LogIndex, NodeId, RangeId, ReplicaId, Term};
-
-use crate::types::Bounds;
 
 /// A range, as its leader has described it.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
+use keys::{Bounds, KeyPosition, LOWEST_KEY};
 use raft::{NodeId, RangeId, ReplicaId};
 
 use crate::mutant::{Mutant, planted};
-use crate::types::{Bounds, LOWEST_KEY, Place};
 
 /// The descriptions of all user ranges. Copies share their memory, so other threads can have one at no cost.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -55,19 +55,19 @@ impl Directory {
 
     /// Returns the descriptions from the one that is [nearest](Directory::nearest) to `key` on.
     pub(crate) fn from(&self, key: &[u8]) -> impl Iterator<Item = &Description> {
-        let first = self.nearest(Place::at(key)).map_or(key, |first| &first.bounds.start);
+        let first = self.nearest(KeyPosition::at(key)).map_or(key, |first| &first.bounds.start);
         self.by_start.range::<_, [u8]>((Included(first), Unbounded)).map(|(_, of)| &**of)
     }
 
     /// Returns the last range that starts at or before a place. If it ends before that, it has just been split, and its
     /// members have the other half as well.
-    pub(crate) fn nearest(&self, place: Place<'_>) -> Option<&Description> {
+    pub(crate) fn nearest(&self, place: KeyPosition<'_>) -> Option<&Description> {
         self.by_start.range::<_, [u8]>((Unbounded, place.last_start())).next_back().map(|(_, of)| &**of)
     }
 
     /// Returns the bounds of the range with a key. Those of two keys are equal or do not overlap.
     pub(crate) fn bounds_at(&self, key: &[u8]) -> Option<Bounds> {
-        let Bounds { start, end } = &self.nearest(Place::at(key))?.bounds;
+        let Bounds { start, end } = &self.nearest(KeyPosition::at(key))?.bounds;
         let next = self.by_start.range::<_, Bytes>((Excluded(start), Unbounded)).next();
         let end = next.map(|(next, _)| next).filter(|next| end.is_empty() || *next < end).unwrap_or(end);
         Some(Bounds { start: start.clone(), end: end.clone() }).filter(|bounds| bounds.contains(key))

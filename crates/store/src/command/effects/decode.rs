@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::codec::decode_configuration;
 use raft::{Configuration, Entry, LogIndex, LogPosition, Payload, RangeId, Term};
 
@@ -12,8 +13,8 @@ use super::{
     SessionUse, Split, Written, kind, step,
 };
 use crate::mutant::{Mutant, planted};
+use crate::types::ClusterVersion;
 use crate::types::codec::{Malformed, Reader};
-use crate::types::{ClusterVersion, Timestamp};
 
 /// The smallest encoded change: the length of a key, and the marker of a deletion.
 const LEAST_CHANGE: usize = 2;

@@ -1,9 +1,9 @@
 //! Checks the commands in entries of the log for damage.
 
 use raft::{Entry, Payload, RangeId};
+use storage::log_store::LogStoreError;
 
 use super::verify;
-use crate::storage::log_store::LogStoreError;
 
 /// Returns whether the command in an entry is undamaged, which the log's own checksum does not prove: it may have been
 /// damaged before it was written.

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Configuration, LogIndex, RangeId};
+use storage::Ttl;
 
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
@@ -11,7 +13,7 @@ use crate::command::etcd;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
-use crate::types::{ClusterVersion, Owner, Timestamp, Ttl};
+use crate::types::{ClusterVersion, Owner};
 
 /// The effects of one command.
 #[derive(Clone, PartialEq, Eq, Debug)]

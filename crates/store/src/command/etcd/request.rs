@@ -1,9 +1,9 @@
 //! Commands, and the parts of a transaction.
 
 use bytes::Bytes;
+use keys::Bounds;
 
 use super::{KeyValue, Revision};
-use crate::types::Bounds;
 
 /// A request for the leader of the first range.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -11,10 +11,11 @@
 //! Signed numbers are encoded as the unsigned ones with the same bits.
 
 use bytes::Bytes;
+use keys::Timestamp;
 
 use super::Revision;
+use crate::types::Owner;
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
-use crate::types::{Owner, Timestamp};
 
 /// How many bits of a packed [`EventId`] hold the position.
 const POSITION_BITS: u32 = 20;

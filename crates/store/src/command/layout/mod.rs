@@ -10,10 +10,10 @@ pub(crate) use regions::{bounds_of, span_of};
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{Bounds, LOWEST_KEY};
 use raft::{Configuration, NodeId};
 
 use crate::command::request::{Limits, RequestError};
-use crate::types::{Bounds, LOWEST_KEY};
 
 const MAX_SPLIT_KEYS: usize = 1_024;
 /// The longest name of a zone or a host, in bytes.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Included, Unbounded};
 
 use bytes::Bytes;
+use keys::{Bounds, LOWEST_KEY, prefix_end};
 use raft::NodeId;
 
 use super::{Places, check_sizes, invalid, keys_within};
 use crate::command::request::{Limits, RequestError};
 use crate::mutant::{Mutant, planted};
-use crate::types::{Bounds, LOWEST_KEY, prefix_end};
 
 const MAX_RULES: usize = 256;
 /// The longest prefix, in bytes. The rules are part of every status.

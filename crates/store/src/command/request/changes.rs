@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::Ttl;
 
 use super::{Consistency, Query, Read, Request, RequestError};
-use crate::types::{Bounds, Timestamp, Ttl};
 
 /// The longest time that a read of changes may wait.
 pub const LONGEST_WAIT: Duration = Duration::from_secs(10);

@@ -1,10 +1,11 @@
 //! Errors of requests. Their messages are for users.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{NodeId, RangeId};
 use thiserror::Error;
 
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 fn leader_hint(leader: Option<NodeId>) -> String {
     match leader {

@@ -4,7 +4,7 @@ mod changes;
 mod error;
 pub(crate) mod limited;
 mod limits;
-mod place;
+mod position;
 mod read;
 mod requester;
 mod write;
@@ -20,13 +20,14 @@ pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{LogIndex, Time};
+use storage::Ttl;
 
 use crate::command::bookmark::Bookmark;
 use crate::command::etcd;
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
-use crate::types::{Timestamp, Ttl};
 
 /// The caller's name for a request; it comes back with the reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

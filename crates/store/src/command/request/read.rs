@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
 
 use super::Changes;
-use crate::types::{Timestamp, Ttl};
 
 /// A read of one key or of a page of keys.
 #[derive(Clone, PartialEq, Eq, Debug)]

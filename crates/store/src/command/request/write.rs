@@ -1,9 +1,10 @@
 //! Writes and their outcomes.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
 
 use crate::command::transaction::Priority;
-use crate::types::{Timestamp, Ttl};
 
 /// About how many bytes a version takes on disk beyond its key and its value.
 const VERSION_BYTES: usize = 32;

@@ -1,9 +1,9 @@
 //! The keys that a request reads and writes.
 
 use bytes::Bytes;
+use keys::{Bounds, KeyPosition, LOWEST_KEY};
 
 use crate::command::request::{Condition, Operation, Test, Write};
-use crate::types::{Bounds, LOWEST_KEY, Place};
 
 /// One key, or a span of keys.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -18,7 +18,7 @@ impl Keys {
     /// Returns whether `key` is one of them.
     #[must_use]
     pub fn contains(&self, key: &[u8]) -> bool {
-        self.end.as_ref().map_or(self.start == key, |end| Place::At(key).is_within(&self.start, end))
+        self.end.as_ref().map_or(self.start == key, |end| KeyPosition::At(key).is_within(&self.start, end))
     }
 
     pub(super) fn overlap(&self, other: &Keys) -> bool {

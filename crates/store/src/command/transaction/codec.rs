@@ -7,13 +7,13 @@
 //! message = transaction from to kind fields
 //! ```
 
+use keys::{Bounds, Timestamp};
 use raft::NodeId;
 
 use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, TxnStep, Vote};
 use crate::command::request::limited::LIMITED;
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
-use crate::types::{Bounds, Timestamp};
 
 const PREPARE: u8 = 1;
 const INQUIRE: u8 = 2;
@@ -323,9 +323,9 @@ impl Reader<'_> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use storage::Ttl;
 
     use super::*;
-    use crate::types::Ttl;
 
     fn steps() -> Vec<TxnStep> {
         let (key, timestamp, other) = (|| Bytes::from("key"), Timestamp(3), Timestamp(1 << 60));

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 
 use super::{Access, AccessTable, Priority};
 use crate::command::effects::Change;
-use crate::types::{Bounds, Timestamp};
 
 /// The promise of a range that its part of a transaction can be committed.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,10 +1,10 @@
 //! What the leaders of ranges tell each other about a transaction. Messages may be lost, duplicated and delayed.
 
 use bytes::Bytes;
+use keys::Timestamp;
 
 use super::Priority;
 use crate::command::request::{RequestError, Write};
-use crate::types::Timestamp;
 
 /// A message between two ranges. It is addressed by keys, so that it finds its way after a split.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -26,8 +26,7 @@ pub(crate) use part::Part;
 pub(crate) use table::{AccessTable, merged};
 
 use bytes::Bytes;
-
-use crate::types::{Bounds, Timestamp};
+use keys::{Bounds, Timestamp};
 
 /// Decides who waits for whom: the lower one goes first. It stays the same when a transaction is repeated.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use keys::Bounds;
+
 use super::{Failure, Keys};
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
 use crate::mutant::{Mutant, planted};
-use crate::types::Bounds;
 
 /// The maximum number of conditions and operations in all parts of a write.
 const MAX_PIECES: usize = 32_768;

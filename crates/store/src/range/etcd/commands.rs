@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::engine::{Cursor, Engine, View};
+use storage::key::etcd::attachments_span;
 
 use super::draft::Draft;
 use super::history::revision_at;
@@ -18,9 +21,6 @@ use crate::command::etcd::{
 use crate::command::request::{Limits, Requester};
 use crate::mutant::{Mutant, planted};
 use crate::range::{GapView, Gaps, StateError};
-use crate::storage::engine::{Cursor, Engine, View};
-use crate::storage::key::etcd::attachments_span;
-use crate::types::{Bounds, Timestamp};
 
 /// The longest TTL in seconds, as in etcd.
 const MAX_TTL: i64 = 9_000_000_000;

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use storage::engine::View;
 
 use super::keyspace::{Keyspace, Rows};
 use super::select::asked_revision;
@@ -16,7 +17,6 @@ use crate::command::etcd::{
 };
 use crate::command::request::{Limits, Requester};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::View;
 
 /// A request in progress.
 pub(super) struct Draft<'a, V> {

@@ -1,15 +1,17 @@
 //! Writes the keyspace of a cluster that begins with data. The same leases and keys in the same order give the same
 //! tables, so all members agree.
 
+use keys::Timestamp;
+use storage::FIRST_RANGE;
+use storage::engine::Batch;
+use storage::key::{Local, local};
+
 use super::Lease;
 use super::commands::check_imported;
 use super::state::{Touched, reattach};
 use super::tables::{store, store_revisions};
 use crate::command::etcd::{Change, Error, EventId, Grant, KeyValue, NO_LEASE, Revision, Revisions};
 use crate::range::state::codec::encode_timestamp;
-use crate::storage::engine::Batch;
-use crate::storage::key::{Local, local};
-use crate::types::{FIRST_RANGE, Timestamp};
 
 /// A keyspace that is being written into an engine without one.
 #[derive(Debug)]

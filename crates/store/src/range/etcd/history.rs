@@ -6,6 +6,9 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, View};
+use storage::key::etcd::{history, history_span};
 
 use super::Reader;
 use super::tables::{Index, Record, read_all, revisions_in};
@@ -13,9 +16,6 @@ use crate::command::etcd::{Change, EventId, KeyValue, Metadata, Revision};
 use crate::command::request::{self, Changes, ChangesPage, Content, Limits, RequestError};
 use crate::mutant::{Mutant, planted};
 use crate::range::{RangeError, ReadBudget, StateError};
-use crate::storage::engine::{Cursor, View};
-use crate::storage::key::etcd::{history, history_span};
-use crate::types::Timestamp;
 use crate::types::codec::Writer;
 
 /// A put or a delete.

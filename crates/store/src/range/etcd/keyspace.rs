@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Bounds;
+use storage::engine::View;
+use storage::key::user_span;
 
 use super::pending::Unapplied;
 use super::tables::{Index, Indexed, Record, as_version};
@@ -12,9 +15,6 @@ use super::{Failure, within};
 use crate::command::etcd::{Error, KeyRange, KeyValue, Revision};
 use crate::range::read::{self, Left};
 use crate::range::{ReadBudget, StateError};
-use crate::storage::engine::View;
-use crate::storage::key::user_span;
-use crate::types::Bounds;
 
 /// The limit of keys is this many times higher if deleted ones are included. Those in known gaps never count.
 const WITH_DELETED: usize = 10;

@@ -40,11 +40,11 @@ pub use state::{EtcdState, Lease};
 pub(crate) use sweep::sweep;
 pub(super) use tables::{Index, revisions_in};
 
+use storage::engine::EngineError;
 use thiserror::Error;
 
 use super::StateError;
 use crate::command::etcd;
-use crate::storage::engine::EngineError;
 
 /// Why a command or a read has no result.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
 use bytes::Bytes;
+use keys::Bounds;
 use raft::LogIndex;
 
 use super::state::touched_by;
 use super::tables::Indexed;
 use super::{EtcdState, Lease};
 use crate::command::etcd::{Change, EventId, Revision, Revisions, Update};
-use crate::types::Bounds;
 
 /// Changes that the engine does not have. A transaction may read at any revision, so all of them are kept.
 #[derive(Clone, Debug, Default)]

@@ -3,6 +3,10 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::FIRST_RANGE;
+use storage::engine::{Cursor, Span, View};
+use storage::key::{Local, decode_local, local};
 
 use super::draft::Draft;
 use super::history::{self, Event};
@@ -16,9 +20,6 @@ use crate::command::etcd::{
 };
 use crate::command::request::{Limits, Requester};
 use crate::range::StateError;
-use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{Local, decode_local, local};
-use crate::types::{FIRST_RANGE, Timestamp};
 
 static NOTHING_IN_FLIGHT: Unapplied = Unapplied::NONE;
 

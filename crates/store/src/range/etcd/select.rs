@@ -4,13 +4,13 @@ use std::cmp::Ordering;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use storage::engine::View;
 
 use super::Failure;
 use super::keyspace::{Keyspace, Row, Rows};
 use crate::command::etcd::{
     Error, KeyValue, Metadata, Range, RangeResult, Revision, Revisions, Sort, SortTarget,
 };
-use crate::storage::engine::View;
 
 /// Returns the revision that a read asks for, or `None` for the latest.
 pub(super) fn asked_revision(range: &Range, revisions: &Revisions) -> Result<Option<Revision>, Error> {

@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::FIRST_RANGE;
+use storage::engine::Batch;
+use storage::key::{Local, local};
 
 use super::tables::{decode_revisions, store, store_revisions};
 use crate::command::etcd::{Change, EventId, Grant, NO_LEASE, Revisions, Update};
 use crate::command::request::Requester;
 use crate::range::state::codec::{decoded, encoded};
 use crate::range::{AppliedEntries, ApplyFault, StateError, effort};
-use crate::storage::engine::Batch;
-use crate::storage::key::{Local, local};
-use crate::types::{FIRST_RANGE, LeaseName, Timestamp};
+use crate::types::LeaseName;
 
 /// The revisions and the leases of the keyspace, at the applied position.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -6,16 +6,18 @@
 
 use std::ops::ControlFlow;
 
+use keys::Timestamp;
+use storage::FIRST_RANGE;
+use storage::engine::{Batch, View};
+use storage::key::etcd::history;
+use storage::key::{Local, decode_value, local};
+
 use super::history::visit;
 use super::tables::{Record, index_key};
 use crate::command::etcd::{EventId, Revision};
 use crate::mutant::{Mutant, planted};
 use crate::range::state::codec::{decode_timestamp, encode_timestamp};
 use crate::range::{StateError, effort};
-use crate::storage::engine::{Batch, View};
-use crate::storage::key::etcd::history;
-use crate::storage::key::{Local, decode_value, local};
-use crate::types::{FIRST_RANGE, Timestamp};
 
 /// Examines about `budget` more changes. Returns the removals, which must be written before the next step, and whether
 /// the sweep has reached the threshold with them.

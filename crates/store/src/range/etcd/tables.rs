@@ -13,15 +13,16 @@
 //! history has both changes, and the index the last.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::FIRST_RANGE;
+use storage::engine::{Batch, Cursor, EngineError, Span, View};
+use storage::key::etcd::{INDEX_PREFIX, attachment, decode_history, history, index};
+use storage::key::{Local, encode_value, local, version};
 
 use crate::command::etcd::{Change, EventId, KeyValue, Metadata, NO_LEASE, Revision, Revisions};
 use crate::range::state::codec::{decoded, encode_timestamp, encoded};
 use crate::range::{StateError, read};
-use crate::storage::engine::{Batch, Cursor, EngineError, Span, View};
-use crate::storage::key::etcd::{INDEX_PREFIX, attachment, decode_history, history, index};
-use crate::storage::key::{Local, encode_value, local, version};
 use crate::types::codec::{Malformed, Reader, Writer};
-use crate::types::{FIRST_RANGE, Timestamp};
 
 /// More than the numbers of a record take, in bytes.
 const NUMBERS: usize = 96;

@@ -1,12 +1,13 @@
 //! The policy of the cluster, and the owners of sessions and holds.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::Engine;
 
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::effects::Body;
 use crate::command::request::{Request, RequestError};
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Owner, Timestamp, TimestampSource};
+use crate::types::{ClusterVersion, Owner, TimestampSource};
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Replaces the policy whose version is `replaces`.

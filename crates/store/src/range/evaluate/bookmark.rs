@@ -1,11 +1,13 @@
 //! Sets bookmarks.
 
+use keys::Timestamp;
+use storage::engine::Engine;
+
 use super::{Evaluator, Proposal, RangeError, within};
 use crate::command::bookmark::Bookmark;
 use crate::command::effects::Body;
 use crate::command::request::RequestError;
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Timestamp, TimestampSource};
+use crate::types::{ClusterVersion, TimestampSource};
 
 /// The limit for the name of a bookmark, and for its content, in bytes.
 const MAX_BYTES: usize = 1 << 10;

@@ -1,6 +1,9 @@
 //! Evaluation of a write's conditions.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::Engine;
+use storage::key::user_span;
 
 use super::{Evaluator, Lookup, RangeError};
 use crate::command::request::limited::READ_KEYS;
@@ -9,9 +12,7 @@ use crate::command::transaction::{Failure, Found, Keys};
 use crate::mutant::{Mutant, planted};
 use crate::range::ReadBudget;
 use crate::range::read::{Changed, first_change, last_change};
-use crate::storage::engine::Engine;
-use crate::storage::key::user_span;
-use crate::types::{ClusterVersion, Timestamp, TimestampSource};
+use crate::types::{ClusterVersion, TimestampSource};
 
 pub(super) fn too_many_read(limits: &Limits) -> RequestError {
     RequestError::TooLarge {

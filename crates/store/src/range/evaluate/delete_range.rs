@@ -3,6 +3,9 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::Engine;
+use storage::key::user_span;
 
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, within};
@@ -12,9 +15,6 @@ use crate::command::request::limited::{DELETED, PASSED, REMOVAL_BYTES};
 use crate::mutant::{Mutant, planted};
 use crate::range::ReadBudget;
 use crate::range::read::{self, FoundRow, Left};
-use crate::storage::engine::Engine;
-use crate::storage::key::user_span;
-use crate::types::Timestamp;
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Returns the tombstones for all ranges of a write, in the order of the ranges.

@@ -1,12 +1,13 @@
 //! Turns the updates of the etcd keyspace into entries.
 
+use storage::engine::Engine;
+
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Error, Response, Revision, Update};
 use crate::command::request::Requester;
 use crate::mutant::{Mutant, planted};
 use crate::range::etcd::{Failure, Leader};
-use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, TimestampSource};
 
 /// The effects of a command, if it has any, and its outcome.

@@ -47,9 +47,9 @@ fn part(kind: u8, key: &[u8], value: &[u8]) -> u32 {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use keys::Timestamp;
 
     use super::*;
-    use crate::types::Timestamp;
 
     fn put(key: &'static str, value: &'static str) -> Operation {
         Operation::Put { key: key.into(), value: value.into() }

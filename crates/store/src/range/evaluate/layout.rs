@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raft::{Configuration, RangeId};
+use storage::engine::Engine;
 
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::directory::Description;
 use crate::command::effects::Body;
 use crate::command::layout::LayoutChange;
-use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, TimestampSource};
 
 /// The limit for the descriptions in one entry, in bytes. The oracle waits behind it.

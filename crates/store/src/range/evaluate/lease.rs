@@ -1,12 +1,13 @@
 //! Evaluation of puts with a TTL, and of the expiry of leases.
 
 use bytes::Bytes;
+use storage::Ttl;
+use storage::engine::Engine;
 
 use super::{Evaluator, Proposal, RangeError, invalid, within};
 use crate::command::effects::{Body, Change, Written};
 use crate::command::request::limited::LEASES;
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, TimestampSource, Ttl};
+use crate::types::{ClusterVersion, TimestampSource};
 
 impl<E: Engine> Evaluator<'_, E> {
     pub(super) fn check_ttl(&self, ttl: Ttl) -> Result<(), RangeError> {

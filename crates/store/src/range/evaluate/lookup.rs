@@ -1,11 +1,11 @@
 //! Looks up keys in the state that the log will lead to, and tracks which effects in flight were seen.
 
 use bytes::Bytes;
+use storage::engine::Engine;
 
 use super::{LogIndex, Overlay, Prescan, RangeState, StateError, Timestamp};
 use crate::command::request::{Depends, Versioned};
 use crate::range::read::{self, Current};
-use crate::storage::engine::Engine;
 
 /// The applied state with the overlay on top.
 pub(super) struct Lookup<'a, E: Engine> {

@@ -27,7 +27,9 @@ pub(crate) use transaction::Voted;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::LogIndex;
+use storage::engine::Engine;
 
 use crate::command::transaction::{Failure, Found, Part};
 
@@ -42,8 +44,7 @@ use crate::command::request::limited::ENTRY;
 use crate::command::request::{Depends, Limits, RequestError, Write, WriteOutcome};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Timestamp, TimestampSource};
+use crate::types::{ClusterVersion, TimestampSource};
 
 /// The result of evaluating a request.
 #[derive(Clone, PartialEq, Eq, Debug)]

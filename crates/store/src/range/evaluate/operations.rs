@@ -1,6 +1,7 @@
 //! Operations of a write: their validation, and the changes that they make.
 
 use bytes::Bytes;
+use storage::engine::Engine;
 
 use super::lookup::Lookup;
 use super::{Evaluator, RangeError, invalid, within};
@@ -8,7 +9,6 @@ use crate::command::effects::Change;
 use crate::command::request::{Condition, Operation, Test};
 use crate::command::transaction::Keys;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::Engine;
 
 /// Validated operations, sorted by key and without overlaps.
 pub(super) struct Plan {

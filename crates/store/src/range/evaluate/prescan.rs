@@ -12,6 +12,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::engine::View;
+use storage::key::user_span;
 
 use super::operations::Plan;
 use super::{RangeError, conditions, within};
@@ -20,9 +23,6 @@ use crate::command::request::{Condition, Limits, Operation, RequestError, Test, 
 use crate::mutant::{Mutant, planted};
 use crate::range::read::{self, Changed, Left};
 use crate::range::{AppliedChange, ReadBudget, effort};
-use crate::storage::engine::View;
-use crate::storage::key::user_span;
-use crate::types::{Bounds, Timestamp};
 
 /// A write that reads at most this many keys is evaluated without a prescan.
 const FEW: usize = 4;

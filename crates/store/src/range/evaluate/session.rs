@@ -1,6 +1,7 @@
 //! Exactly-once execution: what is known about a numbered write of a session.
 
 use raft::LogIndex;
+use storage::engine::Engine;
 
 use super::lookup::Lookup;
 use super::{Evaluated, Evaluator, RangeError, invalid, within};
@@ -8,7 +9,6 @@ use crate::command::effects::{Body, Fingerprint, Record};
 use crate::command::request::{Attempt, Depends, RequestError, WriteOutcome};
 use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, Recorded};
-use crate::storage::engine::Engine;
 use crate::types::TimestampSource;
 
 /// What is known about a session's write.

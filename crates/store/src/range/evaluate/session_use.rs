@@ -1,12 +1,14 @@
 //! Sessions across ranges. They begin and end in the system range, but their writes are recorded in user ranges. These
 //! report which sessions are in use, and drop their records once the system range knows enough.
 
+use keys::Timestamp;
+use storage::engine::Engine;
+
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::effects::{Body, SessionUse};
 use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, Session};
-use crate::storage::engine::Engine;
-use crate::types::{Timestamp, TimestampSource};
+use crate::types::TimestampSource;
 
 /// More than the size of a session in an entry, in bytes.
 const SESSION_BYTES: usize = 64;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::LOWEST_KEY;
 use raft::{Configuration, RangeId};
+use storage::engine::Engine;
 
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::effects::{Body, Split};
 use crate::range::RangeKind;
-use crate::storage::engine::Engine;
-use crate::types::{LOWEST_KEY, TimestampSource};
+use crate::types::TimestampSource;
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Takes the next step to make `key`, which is in this range, the first key of a range. Returns `None` if it

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use keys::Timestamp;
+use storage::engine::Engine;
+
 use super::{Evaluator, Proposal, RangeError, invalid, within};
 use crate::command::effects::Body;
 use crate::command::request::{Depends, RequestError};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Owner, Timestamp, TimestampSource};
+use crate::types::{ClusterVersion, Owner, TimestampSource};
 
 /// The retry delay of a client that has to wait until other clients release something.
 const RETRY_MILLIS: u64 = 1_000;

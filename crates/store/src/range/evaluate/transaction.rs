@@ -4,6 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::engine::Engine;
 
 use super::{Evaluated, Evaluator, Lookup, Prescan, Proposal, RangeError, deletions, within};
 use crate::command::effects::{Body, Written};
@@ -11,8 +13,7 @@ use crate::command::request::limited::DELETED;
 use crate::command::request::{Limits, Operation, RequestError, Test, Write};
 use crate::command::transaction::{Commit, Failure, Lock, Message, Part, Priority, Vote, merged};
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::Engine;
-use crate::types::{Bounds, Timestamp, TimestampSource};
+use crate::types::TimestampSource;
 
 /// What the other ranges have said about a write.
 #[derive(Clone, Debug)]

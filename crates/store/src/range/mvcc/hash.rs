@@ -2,16 +2,16 @@
 //! matter which garbage each of them has removed.
 
 use blake3::Hasher;
+use keys::Timestamp;
 use raft::RangeId;
+use storage::engine::{Cursor, Span, View};
+use storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
 
 use crate::command::etcd::EventId;
 use crate::range::StateError;
 use crate::range::etcd::{Index, revisions_in};
 use crate::range::gc::threshold_in;
 use crate::range::state::codec;
-use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
-use crate::types::Timestamp;
 
 /// Returns the hash of a range in `view`. It covers all range-local state, and the user data that can be read at the GC
 /// threshold or above.

@@ -1,10 +1,10 @@
 //! Finds the key that halves the data of a range, by bisecting the engine's estimates.
 
 use bytes::Bytes;
+use storage::engine::{Cursor, Engine, Span, View};
+use storage::key::{decode_version, version_prefix};
 
 use crate::range::StateError;
-use crate::storage::engine::{Cursor, Engine, Span, View};
-use crate::storage::key::{decode_version, version_prefix};
 
 /// The maximum number of keys that are tried.
 const TRIES: usize = 24;

@@ -4,11 +4,11 @@
 use std::cmp::Reverse;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, Span, View};
+use storage::key::{decode_version, versions_span};
 
 use crate::range::{Histogram, StateError, effort};
-use crate::storage::engine::{Cursor, Span, View};
-use crate::storage::key::{decode_version, versions_span};
-use crate::types::Timestamp;
 
 /// A pass that finds enough has about this many buckets.
 const BUCKETS: u64 = 64;
@@ -119,11 +119,11 @@ mod tests {
 
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use storage::engine::{Batch, Engine};
+    use storage::key::{user_span, version};
+    use storage::memory::MemoryEngine;
 
     use super::*;
-    use crate::storage::engine::{Batch, Engine};
-    use crate::storage::key::{user_span, version};
-    use crate::storage::memory::MemoryEngine;
 
     /// Scans keys that have this many versions of 100 bytes each.
     fn measure(keys: &[(&str, u64)], enough: u64) -> (u64, Option<Bytes>) {

@@ -26,7 +26,9 @@
 //! Numbers, timestamps and byte strings are encoded as in [`effects`](crate::command::effects).
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{LogIndex, RangeId, Term};
+use storage::key::Local;
 
 use super::{Applied, Descriptor, Hold, Lease, Merging, Policy, RangeKind, Recorded, Session, SplitOrigin};
 use crate::command::bookmark::Bookmark;
@@ -36,9 +38,8 @@ use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
 use crate::range::StateError;
-use crate::storage::key::Local;
 use crate::types::codec::{Malformed, Reader, Writer};
-use crate::types::{ClusterVersion, Owner, Timestamp};
+use crate::types::{ClusterVersion, Owner};
 
 /// The first byte of every value.
 const FORMAT: u8 = 1;

@@ -1,14 +1,15 @@
 //! Loads the state of a range from the engine, at the start and after a snapshot.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::RangeId;
+use storage::engine::{Cursor, View};
+use storage::key::{Local, decode_local, etcd, leased_key, local, local_span};
 
 use super::{RangeState, Recorded, codec};
 use crate::range::StateError;
-use crate::storage::engine::{Cursor, View};
-use crate::storage::key::{Local, decode_local, etcd, leased_key, local, local_span};
+use crate::types::ClusterVersion;
 use crate::types::codec::Malformed;
-use crate::types::{ClusterVersion, Timestamp};
 
 impl RangeState {
     /// Loads the state of a range from `view`. An empty view gives the state before the first entry. `supported` is the

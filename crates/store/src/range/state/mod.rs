@@ -9,7 +9,11 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Configuration, LogIndex, LogPosition, RangeId, SnapshotMeta, Term};
+use storage::Ttl;
+use storage::engine::Span;
+use storage::key::user_span;
 
 use super::etcd::EtcdState;
 use super::{FIRST_USER_RANGE, RangeKind};
@@ -19,9 +23,7 @@ use crate::command::effects::{Ceiling, Effects, Fingerprint};
 use crate::command::layout::Layout;
 use crate::command::request::{RequestError, WriteOutcome};
 use crate::command::transaction::{Commit, Locks};
-use crate::storage::engine::Span;
-use crate::storage::key::user_span;
-use crate::types::{ClusterVersion, Owner, Timestamp, Ttl};
+use crate::types::{ClusterVersion, Owner};
 
 /// The applied position of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

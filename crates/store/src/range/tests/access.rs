@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use keys::Timestamp;
+
 use super::fixture::*;
 use crate::command::request::{Attempt, Request, RequestError};
 use crate::range::RangeError;
-use crate::types::{Owner, Timestamp};
+use crate::types::Owner;
 
 /// Proposes a policy, and returns its version.
 pub(super) fn set_policy(leader: &mut Leader, replaces: Timestamp) -> Result<Timestamp, RangeError> {

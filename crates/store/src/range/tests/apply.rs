@@ -1,14 +1,15 @@
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Entry, LogIndex, LogPosition, Payload, Term};
+use storage::engine::{Change as EngineChange, Engine};
+use storage::key::{Local, local};
 
 use super::fixture::{Leader, RANGE, SUPPORTED, bytes, load, operations, put};
 use crate::command::effects::{Body, Change, DecodeError, Effects, Record, Written, encode};
 use crate::command::etcd::{Revisions, Update};
 use crate::command::transaction::{Lock, Priority};
 use crate::range::{AppliedChange, ApplyFault, RangeState, apply};
-use crate::storage::engine::{Change as EngineChange, Engine};
-use crate::storage::key::{Local, local};
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 fn entry(index: u64, payload: Payload) -> Entry {
     Entry { index: LogIndex(index), term: Term(1), payload }
@@ -25,7 +26,7 @@ fn written(record: Option<Record>) -> Body {
 }
 
 fn empty() -> RangeState {
-    load(&crate::storage::memory::MemoryEngine::default()).unwrap()
+    load(&storage::memory::MemoryEngine::default()).unwrap()
 }
 
 fn fault(entry: Entry) -> ApplyFault {
@@ -70,12 +71,12 @@ fn changes_and_the_applied_position_share_a_batch() {
             EngineChange::Put { key, .. } | EngineChange::Delete { key } => &key[..],
         })
         .collect();
-    let version = crate::storage::key::version(b"k", Timestamp(10));
+    let version = storage::key::version(b"k", Timestamp(10));
     assert!(keys.contains(&&version[..]));
     assert!(keys.contains(&&local(RANGE, Local::Applied)[..]));
     // A crash keeps both or neither.
     for kept in [0, 1] {
-        let engine = crate::storage::memory::MemoryEngine::default();
+        let engine = storage::memory::MemoryEngine::default();
         engine.write(applied.batch.clone()).unwrap();
         engine.crash(&mut |_| kept);
         assert_eq!(engine.view_has(&version), kept == 1);
@@ -87,9 +88,9 @@ trait Has {
     fn view_has(&self, key: &[u8]) -> bool;
 }
 
-impl Has for crate::storage::memory::MemoryEngine {
+impl Has for storage::memory::MemoryEngine {
     fn view_has(&self, key: &[u8]) -> bool {
-        crate::storage::engine::View::get(&self.view(), key).unwrap().is_some()
+        storage::engine::View::get(&self.view(), key).unwrap().is_some()
     }
 }
 
@@ -204,19 +205,18 @@ fn entries_have_the_same_effect_together_and_one_by_one() {
     for value in ["1", "2", "3"] {
         leader.propose(operations([put("k", value)]));
     }
-    let together = crate::storage::memory::MemoryEngine::default();
+    let together = storage::memory::MemoryEngine::default();
     super::fixture::write(&together, &mut load(&together).unwrap(), &leader.log);
     for _ in 0..3 {
         leader.commit();
     }
-    let single = crate::storage::memory::MemoryEngine::default();
+    let single = storage::memory::MemoryEngine::default();
     let mut state = load(&single).unwrap();
     for entry in &leader.log {
         super::fixture::write(&single, &mut state, std::slice::from_ref(entry));
     }
-    let hash = |engine: &crate::storage::memory::MemoryEngine| {
-        crate::range::state_hash(&engine.view(), RANGE).unwrap()
-    };
+    let hash =
+        |engine: &storage::memory::MemoryEngine| crate::range::state_hash(&engine.view(), RANGE).unwrap();
     assert_eq!(hash(&together), hash(&single));
     assert_eq!(hash(&together), hash(&leader.engine));
 }

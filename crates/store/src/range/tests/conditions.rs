@@ -1,9 +1,9 @@
+use keys::Timestamp;
 use raft::{LogIndex, Term};
 
 use super::fixture::{Leader, bytes, condition, delete, numbered, operations, put, put_if, timestamp};
 use crate::command::request::{Test, Write, WriteOutcome};
 use crate::range::Overlay;
-use crate::types::Timestamp;
 
 fn checked(leader: &mut Leader, test: Test) -> Option<(Timestamp, Option<bytes::Bytes>)> {
     match leader.try_write(put_if([condition("k", test)], "other", "x")).unwrap() {

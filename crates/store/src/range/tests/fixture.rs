@@ -1,7 +1,10 @@
 //! A leader with a single replica, whose log commits only when the test says so.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Entry, LogIndex, LogPosition, Payload, RangeId, Term};
+use storage::engine::Engine;
+use storage::memory::MemoryEngine;
 
 use crate::command::effects::{Body, Effects, encode};
 use crate::command::request::{
@@ -11,11 +14,9 @@ use crate::range::{
     AppliedCommand, Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, StateError, apply,
     read,
 };
-use crate::storage::engine::Engine;
-use crate::storage::memory::MemoryEngine;
-use crate::types::{ClusterVersion, MedianClock, Timestamp};
+use crate::types::{ClusterVersion, MedianClock};
 
-pub(super) const RANGE: RangeId = crate::types::FIRST_RANGE;
+pub(super) const RANGE: RangeId = storage::FIRST_RANGE;
 pub(super) const SUPPORTED: ClusterVersion = ClusterVersion::NEWEST;
 
 pub(super) struct Leader {

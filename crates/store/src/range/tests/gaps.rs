@@ -1,15 +1,15 @@
 //! Scans that skip gaps find the same as those that do not, and their cost does not grow with the deleted keys.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Batch, Cursor, Engine, View};
+use storage::key::{encode_value, user_span, version, versions_span};
+use storage::memory::MemoryEngine;
 
 use super::random::Random;
 use crate::command::request::{Limits, Row, Scan};
 use crate::range::read::{Changed, Reader, first_change};
 use crate::range::{Gaps, ReadBudget};
-use crate::storage::engine::{Batch, Cursor, Engine, View};
-use crate::storage::key::{encode_value, user_span, version, versions_span};
-use crate::storage::memory::MemoryEngine;
-use crate::types::Timestamp;
 
 /// The least number of deleted keys in a run, as by default.
 const RUN: usize = 32;

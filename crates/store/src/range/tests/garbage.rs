@@ -1,6 +1,10 @@
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::{Cursor, Engine, View};
+use storage::key::{split_version, user_span};
+use storage::memory::MemoryEngine;
 
 use super::fixture::{Leader, RANGE, bytes, delete, load, operations, put};
 use crate::command::bookmark::Bookmark;
@@ -8,10 +12,6 @@ use crate::command::effects::Body;
 use crate::command::request::RequestError;
 use crate::range::gc::{Ages, flushed_threshold, gc_batch, is_garbage, wanted_threshold};
 use crate::range::{RangeError, state_hash};
-use crate::storage::engine::{Cursor, Engine, View};
-use crate::storage::key::{split_version, user_span};
-use crate::storage::memory::MemoryEngine;
-use crate::types::Timestamp;
 
 #[test]
 fn shadowed_versions_and_useless_tombstones_are_garbage() {

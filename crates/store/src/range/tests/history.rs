@@ -4,7 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{Entry, LogIndex, LogPosition, Payload, Term};
+use storage::engine::{Cursor, Engine, View};
+use storage::key::{decode_value, split_version, user_span};
+use storage::memory::MemoryEngine;
 
 use super::fixture::{RANGE, load};
 use super::model::{Expected, Kept, Model, ModelSession, Refusal, Unmet, check_page};
@@ -16,10 +20,7 @@ use crate::range::read::Reader;
 use crate::range::{
     Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, Tick, apply, state_hash,
 };
-use crate::storage::engine::{Cursor, Engine, View};
-use crate::storage::key::{decode_value, split_version, user_span};
-use crate::storage::memory::MemoryEngine;
-use crate::types::{ClusterVersion, MedianClock, Timestamp};
+use crate::types::{ClusterVersion, MedianClock};
 
 struct Replica {
     engine: MemoryEngine,

@@ -2,7 +2,11 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::LogIndex;
+use storage::engine::{Batch, Cursor, Engine, Span, View};
+use storage::key::{Local, local, local_span};
+use storage::memory::MemoryEngine;
 
 use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
@@ -10,11 +14,8 @@ use crate::command::effects::{Body, Ceiling, Change, Written};
 use crate::command::request::Test;
 use crate::command::transaction::{Commit, Lock, Priority};
 use crate::range::{Descriptor, FIRST_USER_RANGE, RangeState, StateError, apply};
-use crate::storage::engine::{Batch, Cursor, Engine, Span, View};
-use crate::storage::key::{Local, local, local_span};
-use crate::storage::memory::MemoryEngine;
 use crate::types::codec::Malformed;
-use crate::types::{Bounds, ClusterVersion, Owner, Timestamp};
+use crate::types::{ClusterVersion, Owner};
 
 /// Returns a leader whose range has every kind of local state.
 fn full() -> Leader {

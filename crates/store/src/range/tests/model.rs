@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::Timestamp;
 
 use crate::command::request::{
     Attempt, Condition, Limits, Operation, Page, RequestError, Row, Scan, Test, Versioned, Write,
     WriteOutcome,
 };
-use crate::types::Timestamp;
 
 /// The state after an entry.
 #[derive(Clone, Debug, Default)]

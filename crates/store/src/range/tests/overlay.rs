@@ -1,10 +1,10 @@
+use keys::Timestamp;
 use raft::{LogIndex, LogPosition, Term};
 
 use super::fixture::{Leader, bytes, condition, delete, operations, put, put_if};
 use crate::command::effects::{Body, Effects};
 use crate::command::request::Test;
 use crate::range::{Overlay, Tick};
-use crate::types::Timestamp;
 
 #[test]
 fn the_overlay_is_empty_once_everything_is_applied() {

@@ -1,11 +1,12 @@
 //! A write with a prescan has the same result as a write without.
 
+use storage::engine::Engine;
+
 use super::fixture::{Leader, delete_range, operations};
 use super::model::Model;
 use super::random::Random;
 use crate::command::request::{Condition, Limits, Operation, RequestError, Test, Write, WriteOutcome};
 use crate::range::{Evaluated, Prescan, apply};
-use crate::storage::engine::Engine;
 
 /// Applies the whole log, and updates the prescan.
 fn commit(leader: &mut Leader, prescan: &mut Prescan) {

@@ -1,10 +1,10 @@
 //! Random requests with few distinct keys and values, so that they interact.
 
 use bytes::Bytes;
+use keys::Timestamp;
 
 use super::model::Model;
 use crate::command::request::{Attempt, Condition, Operation, Scan, Test, Write};
-use crate::types::Timestamp;
 
 pub(super) const KEYS: [&[u8]; 8] = [b"\0", b"\0\0", b"a", b"a\0", b"a\0\0", b"a\0b", b"b", b"\xff"];
 

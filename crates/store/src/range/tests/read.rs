@@ -1,15 +1,15 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, Engine, EngineError, Span, View};
+use storage::key::user_span;
 
 use super::fixture::{Leader, RANGE, bytes, delete, delete_range, operations, put};
 use crate::command::request::{Limits, Page, RequestError, Scan};
 use crate::range::RangeError;
 use crate::range::gc::{self, gc_batch};
 use crate::range::read::{Admission, Reader, admit};
-use crate::storage::engine::{Cursor, Engine, EngineError, Span, View};
-use crate::storage::key::user_span;
-use crate::types::Timestamp;
 
 fn scan(start: &[u8], end: &[u8], reverse: bool, limit: usize) -> Scan {
     let (start, end) = (Bytes::copy_from_slice(start), Bytes::copy_from_slice(end));

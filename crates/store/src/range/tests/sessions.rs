@@ -1,11 +1,12 @@
+use keys::Timestamp;
 use raft::Term;
+use storage::engine::Engine;
 
 use super::fixture::{Leader, bytes, condition, load, numbered, operations, put, put_if, timestamp};
 use crate::command::effects::Body;
 use crate::command::request::{RequestError, Test, Write};
 use crate::range::{Evaluated, Overlay, RangeError};
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 fn write(session: Timestamp, number: u64, acknowledged_below: u64) -> Write {
     numbered(operations([put("k", &number.to_string())]), session, number, acknowledged_below)

@@ -1,12 +1,12 @@
 //! Ends the leases that have run out. An expiry is an ordinary delete: until it commits, every read shows the key.
 
 use raft::Time;
+use storage::engine::Engine;
 
 use super::fitting;
 use crate::mutant::{Mutant, planted};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, Settings, StoreFault};
-use crate::storage::engine::Engine;
 use crate::types::LeaseName;
 
 /// How long nothing expires after an election or a stall, in election timeouts. Holders have to find the leader first.

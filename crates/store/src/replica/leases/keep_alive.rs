@@ -1,5 +1,7 @@
 //! Keep-alives. All that wait at one moment share an entry, which writes no versions.
 
+use storage::engine::Engine;
+
 use super::fitting;
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Update};
@@ -9,7 +11,6 @@ use crate::range::Proposal;
 use crate::replica::oracle::Job;
 use crate::replica::requests::{HeldReply, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
 use crate::types::{ClusterVersion, LeaseName};
 
 /// The keep-alives that wait for the next entry of a leadership.

@@ -5,7 +5,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use keys::{KeyPosition, Timestamp};
 use raft::RangeId;
+use storage::engine::Engine;
 
 use crate::command::control::{Fence, TimestampBlock, TimestampRequest};
 use crate::command::effects::MergeStep;
@@ -13,8 +15,6 @@ use crate::command::request::{Call, Consistency, Operation, Query, Request, Requ
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{Place, Timestamp};
 
 /// Something that needs a timestamp.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl Asked {
     fn writes(&mut self, key: &Bytes, state: &RangeState) -> bool {
         let Written { keys, spans, expires } = self.written.get_or_insert_with(|| Written::by(&self.jobs));
         keys.contains(key)
-            || spans.iter().any(|(start, end)| Place::At(key).is_within(start, end))
+            || spans.iter().any(|(start, end)| KeyPosition::At(key).is_within(start, end))
             || *expires && state.leases().contains_key(key)
     }
 }

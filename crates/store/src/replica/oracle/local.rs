@@ -7,7 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::{Configuration, Entry, LogIndex, RangeId, Target, Time};
+use storage::engine::Engine;
 
 use crate::command::control::{ControlMessage, TimestampBlock, TimestampRequest};
 use crate::command::effects::{Body, Ceiling, is_etcd};
@@ -16,8 +18,7 @@ use crate::range::{RangeState, Tick};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Waiting;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{Earliest, MedianClock, Timestamp, TimestampSource};
+use crate::types::{Earliest, MedianClock, TimestampSource};
 
 /// How far a new ceiling is ahead of physical time, in election timeouts. It is raised again halfway there.
 const AHEAD: u32 = 3;

@@ -17,11 +17,13 @@ pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
 use self::local::Oracle;
 pub(crate) use self::spares::Spares;
+use keys::Timestamp;
+
 use super::{Context, Outbox};
 use crate::command::effects::Ceiling;
 use crate::command::request::Token;
 use crate::range::{RangeKind, RangeState};
-use crate::types::{Earliest, Timestamp};
+use crate::types::Earliest;
 
 /// The source of the timestamps of one leadership.
 #[derive(Debug)]

@@ -3,13 +3,14 @@
 //! A spare is above everything that its node has read, written or closed, so each key stays linearizable. But it may be
 //! below what other nodes have done since it was granted.
 
+use storage::engine::Engine;
+
 use super::Job;
 use crate::command::control::TimestampBlock;
 use crate::command::request::{Call, Request, Test};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
 
 /// The timestamps at the end of a block that no job has asked for.
 #[derive(Clone, Copy, Debug)]

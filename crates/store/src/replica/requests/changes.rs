@@ -6,6 +6,9 @@
 
 use std::time::Duration;
 
+use keys::{Bounds, Timestamp};
+use storage::engine::Engine;
+
 use super::polls::Poll;
 use crate::command::request::{Changes, Consistency, LONGEST_WAIT, Reply, RequestError, Token, check_span};
 use crate::command::transaction::{Access, Keys};
@@ -14,8 +17,7 @@ use crate::range::RangeState;
 use crate::range::read::changes_page;
 use crate::replica::error::refusal;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{Bounds, ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// Returns the timestamp above which a lock may still change some of these keys, if there is such a lock.
 pub(super) fn locked_above(state: &RangeState, keys: &Bounds) -> Option<Timestamp> {

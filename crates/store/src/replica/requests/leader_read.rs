@@ -1,15 +1,15 @@
 //! Reads of a user range that only its leader can serve, because only it knows which writes have asked for a timestamp.
 //! They need no log entry.
 
+use keys::Timestamp;
 use raft::LogIndex;
+use storage::engine::Engine;
 
 use super::read_queue::Waiting;
 use crate::command::request::{Call, Consistency, Query, Read, RequestError, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::Timestamp;
 
 impl Replica {
     /// Returns whether this is such a read.

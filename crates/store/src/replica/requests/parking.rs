@@ -91,7 +91,7 @@ impl Replica {
         call: Call,
         out: &mut Outbox,
     ) -> Option<Call> {
-        if call.request.place().is_some_and(|place| !self.state.descriptor().contains(place)) {
+        if call.request.position().is_some_and(|position| !self.state.descriptor().contains(position)) {
             out.returned.push(call);
             return None;
         }

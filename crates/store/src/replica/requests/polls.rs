@@ -3,13 +3,13 @@
 
 use std::collections::VecDeque;
 
+use keys::Timestamp;
 use raft::Time;
 
 use super::changes::locked_above;
 use crate::command::request::{Call, Changes, Consistency, Query, Token};
 use crate::range::{AppliedChange, RangeState};
 use crate::replica::{Context, Outbox};
-use crate::types::Timestamp;
 
 /// How many polls may wait in one range: at least, and at most. Each is compared with every change.
 const ROOM: (usize, usize) = (64, 1_024);

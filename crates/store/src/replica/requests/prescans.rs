@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raft::Time;
+use storage::engine::{Engine, View};
 
 use super::write::{Refused, refused};
 use crate::command::request::{Call, RequestError, Token};
 use crate::range::{AppliedChange, Prescan};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::{Engine, View};
 
 /// The maximum number of concurrent prescans. Each one holds the keys that its write deletes.
 const MAX_PRESCANS: usize = 8;

@@ -144,8 +144,9 @@ impl Proposals {
 
 #[cfg(test)]
 mod tests {
+    use keys::Timestamp;
+
     use super::*;
-    use crate::types::Timestamp;
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 

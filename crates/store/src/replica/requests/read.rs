@@ -1,6 +1,8 @@
 //! Serves reads from the MVCC versions of a range, once their consistency allows it.
 
+use keys::Timestamp;
 use raft::ReadError;
+use storage::engine::{Engine, View};
 
 use super::read_queue::{HeldReply, Waiting};
 use crate::command::request::{
@@ -11,8 +13,6 @@ use crate::range::read::{Admission, Current, Reader, admit};
 use crate::range::{RangeError, Tick};
 use crate::replica::error::{not_read, refusal};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::{Engine, View};
-use crate::types::Timestamp;
 
 /// Examining a key delays other requests about as much as returning this many bytes.
 const LOOKED_AT_BYTES: usize = 64;
@@ -291,7 +291,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // The range may have been split or frozen while the read waited.
-        let has_left = !self.state.descriptor().contains(query.place())
+        let has_left = !self.state.descriptor().contains(query.position())
             || self.is_frozen()
             || matches!(consistency, Consistency::Stale(_))
                 && self.is_for_leader(context, query, consistency);

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::{Confirmation, LogIndex, NodeId, Target, Time};
 
 use crate::command::control::TimestampRequest;
@@ -11,7 +12,6 @@ use crate::command::request::{self, Call, Consistency, Query, Read, Reply, Reque
 use crate::mutant::{Mutant, planted};
 use crate::range::Applied;
 use crate::replica::{Outbox, SHORT_MILLIS, Settings};
-use crate::types::Timestamp;
 
 /// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`].
 pub(super) const HELD_REPLIES: usize = 8;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{LogIndex, LogPosition};
+use storage::engine::Engine;
 
 use super::prescans::Prescanning;
 use super::proposals::Awaits;
@@ -20,7 +21,6 @@ use crate::replica::error::{not_proposed, refusal};
 use crate::replica::oracle::Job;
 use crate::replica::reshape::RESHAPING;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
 use crate::types::Earliest;
 
 /// Why nothing was proposed.

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use raft::{FollowerState, RangeId, Time};
+use storage::engine::Engine;
 
 use crate::command::control::Fence;
 use crate::command::directory::{Description, Seat};
 use crate::range::RangeKind;
 use crate::replica::{Context, MAX_RANGES, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
 
 /// A size or a load is reported again once it has changed by one part in so many, and by at least these amounts.
 const BYTES_DRIFT: (u64, u64) = (16, 256 << 10);

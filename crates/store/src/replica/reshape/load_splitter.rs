@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::KeyPosition;
 use raft::Time;
+use storage::engine::Engine;
 
 use super::split::check_count;
 use crate::command::request::{Limits, Request};
 use crate::range::RangeKind;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{ClusterVersion, Place};
+use crate::types::ClusterVersion;
 
 /// How many keys are sampled between two rounds of maintenance.
 const SAMPLES: usize = 8;
@@ -34,7 +35,7 @@ impl LoadSplitter {
         // A step is addressed to the start of the range, whatever its keys are.
         if self.samples.len() < self.wanted_samples
             && !matches!(request, Request::TxnStep(_))
-            && let Some(Place::At(key)) = request.place()
+            && let Some(KeyPosition::At(key)) = request.position()
             && key.len() <= limits.key_bytes
         {
             self.samples.push(Bytes::copy_from_slice(key));

@@ -11,7 +11,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use keys::KeyPosition;
 use raft::{NodeId, RangeId, Time};
+use storage::engine::{Batch, Engine};
 
 use super::size::Size;
 use crate::command::control::Fence;
@@ -20,8 +22,6 @@ use crate::mutant::{Mutant, planted};
 use crate::range::{Gaps, Merging, RecentChanges};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
-use crate::storage::engine::{Batch, Engine};
-use crate::types::Place;
 
 /// A merge is given up after this many election timeouts.
 const PATIENCE: u32 = 3;
@@ -138,7 +138,7 @@ impl Replica {
     /// have said so in the directory before any other change.
     fn is_given_up<L, E>(&self, context: &Context<'_, L, E>, epoch: u64) -> bool {
         let Some(directory) = context.system.map(|system| system.state().directory()) else { return false };
-        let left = directory.nearest(Place::Below(&self.state.descriptor().start));
+        let left = directory.nearest(KeyPosition::Below(&self.state.descriptor().start));
         directory.get(self.state.range()).is_some() && left.is_some_and(|left| left.epoch > epoch)
     }
 

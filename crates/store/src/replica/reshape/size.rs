@@ -10,15 +10,15 @@
 //! a sweep. So a range is scanned again once its count may be much too low.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Engine, Span, View};
+use storage::garbage::Dropped;
+use storage::key::{decode_version, version_prefix};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::gc::Sweep;
 use crate::range::{AppliedChange, Histogram, SizeScan, StateError, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
-use crate::storage::engine::{Engine, Span, View};
-use crate::storage::garbage::Dropped;
-use crate::storage::key::{decode_version, version_prefix};
-use crate::types::Timestamp;
 
 /// At least one part in so many of the limit is written between two scans.
 const LEAST_PART: u64 = 16;
@@ -328,9 +328,10 @@ fn split_limit<L, E>(context: &Context<'_, L, E>) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use storage::engine::Batch;
+    use storage::key::version;
+
     use super::*;
-    use crate::storage::engine::Batch;
-    use crate::storage::key::version;
 
     #[test]
     fn a_range_that_shrinks_before_its_split_keeps_its_count() {

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use raft::{Header, LogPosition, RangeId, Target};
+use storage::engine::{Batch, Engine};
 
 use super::size::Size;
 use crate::command::control::ControlMessage;
@@ -15,7 +16,6 @@ use crate::replica::group::LogSize;
 use crate::replica::leases::Timers;
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, SnapshotEvent, StoreFault};
-use crate::storage::engine::{Batch, Engine};
 use crate::types::ClusterVersion;
 
 /// The maximum number of user ranges.

@@ -1,6 +1,8 @@
 //! Receives and installs a snapshot.
 
+use keys::Bounds;
 use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
+use storage::engine::Engine;
 
 use crate::mutant::{Mutant, planted};
 use crate::range::{Gaps, RangeState, RecentChanges};
@@ -8,8 +10,6 @@ use crate::replica::group::LogSize;
 use crate::replica::leases::{Inquiry, Timers};
 use crate::replica::reshape::Size;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::Bounds;
 
 /// The entries and the keys that a snapshot covers.
 #[derive(Clone, PartialEq, Eq, Debug)]

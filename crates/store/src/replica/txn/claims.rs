@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use keys::KeyPosition;
 use raft::{LogIndex, Time};
+use storage::engine::Engine;
 
 use super::Transactions;
 use super::waiting::PATIENCE;
@@ -11,8 +13,6 @@ use crate::command::transaction::{Access, AccessTable, Priority};
 use crate::mutant::{Mutant, planted};
 use crate::replica::requests::{HeldReply, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::Place;
 
 /// The limit for the claims of a range, in bytes.
 const MAX_BYTES: usize = 8 << 20;
@@ -186,8 +186,9 @@ impl Replica {
         self.transactions()?.release(priority);
         let operations = write.claims_on_conflict.then_some(&write.operations)?;
         let keys = operations.iter().map(Operation::keys);
-        let keys = keys
-            .filter(|keys| keys.end.is_none() && self.state.descriptor().contains(Place::at(&keys.start)));
+        let keys = keys.filter(|keys| {
+            keys.end.is_none() && self.state.descriptor().contains(KeyPosition::at(&keys.start))
+        });
         Some(NextTry(priority, keys.map(|keys| Access { keys, is_exclusive: true }).collect()))
     }
 

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
 use raft::Time;
+use storage::engine::Engine;
 
 use super::waiting::{Obstacle, TIMED_OUT};
 use super::{AT_ONCE, Silence, Transactions};
@@ -16,8 +18,7 @@ use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluated, Prescan, RangeError, Voted};
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{Bounds, ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// The limit for the parts that are sent again in one round, in bytes. They share their way with heartbeats.
 const REPEATED_BYTES: usize = 2 << 20;

@@ -19,7 +19,9 @@ mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::Engine;
 
 use self::claims::Claims;
 use self::coordinator::Coordination;
@@ -32,8 +34,6 @@ use crate::command::request::{Reply, Token};
 use crate::command::transaction::{Message, Priority, TxnStep};
 use crate::mutant::{Mutant, planted};
 use crate::range::Prescan;
-use crate::storage::engine::Engine;
-use crate::types::Timestamp;
 
 /// How many ranges get a message about one transaction before the first ones have answered.
 const AT_ONCE: usize = 64;

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::Engine;
 
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
@@ -16,8 +18,6 @@ use crate::range::{Overlay, Prescan, RangeState};
 use crate::replica::leadership::Leadership;
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::Timestamp;
 
 /// What is known about a lock.
 #[derive(Debug, Default)]

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::{Bounds, Timestamp};
+use storage::engine::Engine;
 
 use super::{AT_ONCE, Silence, Transactions};
 use crate::command::effects::Body;
@@ -11,8 +13,6 @@ use crate::command::transaction::{Commit, Message, TxnStep};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::{Bounds, Timestamp};
 
 /// More than the size of a transaction's id in an entry, in bytes.
 const ID_BYTES: usize = 16;

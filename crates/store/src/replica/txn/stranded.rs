@@ -1,6 +1,7 @@
 //! Locks whose anchor does not answer. They stay until its range is available again, so requests do not wait for them.
 
 use bytes::Bytes;
+use keys::KeyPosition;
 
 use super::Transactions;
 use super::participant::shown;
@@ -8,7 +9,6 @@ use super::waiting::{Obstacle, PATIENCE};
 use crate::command::request::{Call, Request, RequestError};
 use crate::command::transaction::{Access, Lock, Locks};
 use crate::replica::{Context, Outbox};
-use crate::types::Place;
 
 impl Transactions {
     /// Refuses the requests that wait for such a lock, and tells them which key and which range it is about.
@@ -27,7 +27,9 @@ impl Transactions {
             if probe.is_none_or(|probe| probe.unanswered_for(context.now.time) < patience) {
                 continue;
             }
-            let Some(anchor) = system.state().directory().nearest(Place::at(&lock.anchor)) else { continue };
+            let Some(anchor) = system.state().directory().nearest(KeyPosition::at(&lock.anchor)) else {
+                continue;
+            };
             // A split that is not applied yet may have taken a request's keys. It is routed again after that.
             let key_of = |call: &Call| first_locked(&call.request, lock, locks);
             for obstacle in [Obstacle::Outcome(lock.transaction), Obstacle::Lock(lock.transaction)] {

@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::Engine;
 
 use super::Transactions;
 use crate::command::request::{Call, Request, RequestError};
@@ -12,8 +14,6 @@ use crate::command::transaction::{Access, Keys, Message, Priority, TxnStep, merg
 use crate::mutant::{Mutant, planted};
 use crate::range::Tick;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::storage::engine::Engine;
-use crate::types::Timestamp;
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
 pub(super) const PATIENCE: u32 = 3;

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use raft::RangeId;
 use raft::codec::decode_snapshot_meta;
+use storage::engine::Span;
 
 use super::{FORMAT, Manifest, ManifestError, SnapshotTable, Table};
-use crate::storage::engine::Span;
 use crate::types::codec::{Malformed, Reader};
 
 /// The smallest encoding of a table: two keys of one byte each, its numbers, its hash, and one block.

@@ -22,12 +22,11 @@ pub(crate) use encode::seal;
 pub use error::ManifestError;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{RangeId, SnapshotId, SnapshotMeta};
 use sha2::{Digest, Sha256};
-
-use crate::storage::engine::Span;
-use crate::storage::key::{local_span, user_span};
-use crate::types::Timestamp;
+use storage::engine::Span;
+use storage::key::{local_span, user_span};
 
 /// The first byte of every encoding.
 pub const FORMAT: u8 = 1;

@@ -3,20 +3,21 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{
     Boot, Configuration, DiskId, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, SnapshotFetch,
     SnapshotId, SnapshotMeta, Target, Term,
 };
+use storage::engine::Engine;
+use storage::key::{Local, local};
+use storage::memory::MemoryEngine;
 
 use crate::command::effects::{Body, Change, Effects, Record, Written, encode};
 use crate::range::{RangeState, apply, state_hash};
 use crate::snapshot::{
     ChunkContent, ChunkReply, ChunkRequest, Format, Piece, Receiving, Settings, Snapshots,
 };
-use crate::storage::engine::Engine;
-use crate::storage::key::{Local, local};
-use crate::storage::memory::MemoryEngine;
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 pub(crate) const RANGE: RangeId = RangeId(7);
 pub(crate) const SUPPORTED: ClusterVersion = ClusterVersion(2);

@@ -1,15 +1,16 @@
 //! Tests of the install, interrupted at every step.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::LogIndex;
+use storage::engine::{Batch, Engine, EngineError};
+use storage::key::{Local, local, version};
 
 use super::fixture::{Log, Node, RANGE, Random, SUPPORTED, applied_value, carry, fetch_of};
 use crate::range::StateError;
 use crate::snapshot::manifest::ManifestError;
 use crate::snapshot::{InstallError, Receiving, Stage, finish_intent};
-use crate::storage::engine::{Batch, Engine, EngineError};
-use crate::storage::key::{Local, local, version};
-use crate::types::{ClusterVersion, Timestamp};
+use crate::types::ClusterVersion;
 
 /// Creates a sender, and a receiver that has fetched its snapshot and has other data in its engine.
 fn received(seed: u64) -> (Node, Node) {

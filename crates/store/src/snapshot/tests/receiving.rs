@@ -1,14 +1,14 @@
 //! Tests of receiving: which pieces are requested, which existing data are reused, and how transfers end.
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{LogIndex, NodeId, SnapshotId};
+use storage::engine::{Engine, Span};
+use storage::key::{encode_value, user_span, version};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, carry, data_bytes, fetch_of, meta};
 use crate::snapshot::manifest::ManifestError;
 use crate::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Piece, Receiving};
-use crate::storage::engine::{Engine, Span};
-use crate::storage::key::{encode_value, user_span, version};
-use crate::types::Timestamp;
 use crate::types::codec::Malformed;
 
 /// Creates a sender and an empty receiver that has accepted its offer.
@@ -31,7 +31,7 @@ fn step(node: &mut Node) -> Receiving {
 
 /// Returns the size of the range.
 fn size(node: &Node) -> usize {
-    let spans = [crate::storage::key::local_span(RANGE), user_span(b"", b"")];
+    let spans = [storage::key::local_span(RANGE), user_span(b"", b"")];
     usize::try_from(node.engine.estimate(&spans).unwrap().stored_bytes).unwrap()
 }
 
@@ -129,7 +129,7 @@ fn carry_new(sender: &mut Node, receiver: &mut Node) -> usize {
 #[test]
 fn only_differing_parts_of_a_table_are_sent() {
     let put = |node: &Node, key: u32, value: u8| {
-        let mut batch = crate::storage::engine::Batch::default();
+        let mut batch = storage::engine::Batch::default();
         batch.put(version(&key.to_be_bytes(), Timestamp(5)), encode_value(Some(&[value; 700])));
         node.engine.write(batch).unwrap();
     };
@@ -160,9 +160,8 @@ fn damaged_data_of_the_receiver_are_replaced() {
     let (mut sender, mut receiver) = (Node::at(1, &log), Node::at(3, &log));
     receiver.engine.flush().unwrap();
     let span = user_span(b"", b"");
-    let table = crate::storage::table::read(&receiver.engine.view(), &span, Timestamp::ZERO, ENOUGH)
-        .unwrap()
-        .unwrap();
+    let table =
+        storage::table::read(&receiver.engine.view(), &span, Timestamp::ZERO, ENOUGH).unwrap().unwrap();
     let (key, _) = table.entries().nth(7).unwrap().unwrap();
     assert!(receiver.engine.damage(&key));
     let id = fetch(&mut sender, &mut receiver);
@@ -181,8 +180,7 @@ fn a_damaged_staging_area_is_deleted() {
     let name = receiver.engine.stagings().unwrap().pop().unwrap();
     let staging = receiver.engine.staging(&name).unwrap();
     let everything = Span { start: vec![0], end: vec![0xff] };
-    let table =
-        crate::storage::table::read(&staging.view(), &everything, Timestamp::ZERO, ENOUGH).unwrap().unwrap();
+    let table = storage::table::read(&staging.view(), &everything, Timestamp::ZERO, ENOUGH).unwrap().unwrap();
     let (key, _) = table.entries().next().unwrap().unwrap();
     assert!(staging.damage(&key));
     receiver.snapshots.fetch(fetch_of(sender.id, id, meta(LogIndex(150))));

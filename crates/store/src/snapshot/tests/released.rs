@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use storage::engine::{Engine, EngineError};
 
 use super::fixture::{Log, Node, RANGE, SUPPORTED};
 use crate::snapshot::manifest::Manifest;
 use crate::snapshot::{
     ChunkContent, ChunkRequest, Format, InstallError, Piece, convert_intent, finish_intent,
 };
-use crate::storage::engine::{Engine, EngineError};
 
 /// Returns the files and the intent that version 0.1.0 had when it began to install a snapshot of `sender`.
 fn files(sender: &mut Node) -> (BTreeMap<String, Bytes>, Bytes) {

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId};
+use storage::engine::{Engine, EngineError};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, SUPPORTED, carry, fetch_of, meta};
 use crate::range::StateError;
 use crate::snapshot::manifest::snapshot_id;
 use crate::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Format, Manifest, Piece, Receiving};
-use crate::storage::engine::{Engine, EngineError};
 
 const OTHER: NodeId = NodeId(2);
 

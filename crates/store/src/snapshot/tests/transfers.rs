@@ -4,7 +4,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{LogIndex, NodeId};
+use storage::engine::{Engine, Span};
+use storage::key::user_span;
+use storage::table;
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SUPPORTED, fetch_of, meta};
 use crate::range::gc::{flushed_threshold, gc_batch};
@@ -12,10 +16,6 @@ use crate::range::{RangeState, state_hash};
 use crate::snapshot::{
     ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Install, Piece, Receiving, Stage, finish_intent,
 };
-use crate::storage::engine::{Engine, Span};
-use crate::storage::key::user_span;
-use crate::storage::table;
-use crate::types::Timestamp;
 
 /// The cases that the runs must cover.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

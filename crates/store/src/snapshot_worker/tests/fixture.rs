@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use raft::{LogIndex, NodeId, RangeId};
+use storage::memory::MemoryEngine;
 
 use crate::replica::SnapshotEvent;
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::tests::fixture::{self, Log, Node, RANGE, SUPPORTED, fetch_of, meta};
 use crate::snapshot_worker::{ChunkMessage, Output, Settings, SnapshotWorker};
-use crate::storage::memory::MemoryEngine;
 use crate::store::StoreCall;
 
 pub(super) const TICK: Duration = Duration::from_millis(10);

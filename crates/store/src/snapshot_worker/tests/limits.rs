@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use raft::{LogIndex, NodeId, RangeId, SnapshotId};
+use storage::engine::Engine;
 
 use super::fixture::{Side, TICK, carry, round, settings, wanted, wanted_of};
 use crate::replica::SnapshotEvent;
@@ -10,7 +11,6 @@ use crate::snapshot::pace::{Load, Urgency};
 use crate::snapshot::tests::fixture::{RANGE, fetch_of, meta};
 use crate::snapshot::{ChunkReply, ChunkRequest, Failure, Piece};
 use crate::snapshot_worker::{ChunkMessage, Settings};
-use crate::storage::engine::Engine;
 use crate::store::StoreCall;
 
 const FREE: u64 = 1 << 40;

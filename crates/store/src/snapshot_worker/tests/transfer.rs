@@ -1,13 +1,13 @@
 //! Tests of a snapshot's way from the request to the install, with interruptions.
 
 use raft::{LogIndex, NodeId};
+use storage::engine::Engine;
 
 use super::fixture::{Side, carry, round, settings, wanted};
 use crate::replica::SnapshotEvent;
 use crate::snapshot::Arrived;
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::tests::fixture::{Log, RANGE, meta};
-use crate::storage::engine::Engine;
 use crate::store::StoreCall;
 use crate::types::ClusterVersion;
 

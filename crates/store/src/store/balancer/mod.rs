@@ -18,6 +18,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use placement::Tolerance;
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use self::leaders::{Transfers, takers};
 use self::tolerance::quorums;
@@ -28,9 +31,6 @@ use crate::command::layout::Layout;
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::{Now, Replica, ReplicaStatus, Settings, has_proved_fit};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
-use crate::types::FIRST_RANGE;
 
 /// The maximum number of leadership transfers that start together.
 const AT_ONCE: usize = 128;

@@ -2,13 +2,13 @@
 
 use placement::{Member, Quorums};
 use raft::{Change, ChangeError, NodeId, RangeId};
+use storage::FIRST_RANGE;
 
 use crate::command::directory::Description;
 use crate::range::RangeKind;
 use crate::replica::{Peers, Replica};
 use crate::store::AdminError;
 use crate::store::network::is_alive;
-use crate::types::FIRST_RANGE;
 
 /// Refuses to give up nodes without which a range has no majority. If they are only switched off, they can still
 /// save it, but not after their removal.

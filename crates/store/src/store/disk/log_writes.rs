@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 
 use raft::{RangeId, WriteSeq};
-
-use crate::storage::log_store::LogItem;
+use storage::log_store::LogItem;
 
 /// The sequence number of a log batch. Batches become durable in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 
 use raft::{ClusterId, NodeId, RangeId, ReplicaId};
-
-use crate::storage::engine::{Batch, Engine, EngineError, View};
-use crate::storage::key::{Tag, local_span};
+use storage::engine::{Batch, Engine, EngineError, View};
+use storage::key::{Tag, local_span};
 
 /// Shorter than every key of a range, and outside all of their spans.
 fn key() -> Vec<u8> {

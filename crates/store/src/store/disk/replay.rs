@@ -7,16 +7,17 @@ use raft::{
     BaseWrite, Entry, HardState, LogIndex, LogPosition, LogWrite, NodeId, Payload, RangeId, ReplicaId,
     WriteSeq,
 };
+use storage::FIRST_RANGE;
+use storage::engine::{Cursor, Engine, Span, View};
+use storage::key::{decode_local, local_span};
+use storage::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica};
 
 use super::{PAGE_BYTES, mirror};
 use crate::command::effects::{self, Body, check_intact};
 use crate::mutant::{Mutant, planted};
 use crate::range::{self, FIRST_USER_RANGE, RangeState, StateError};
 use crate::replica::StoreFault;
-use crate::storage::engine::{Cursor, Engine, Span, View};
-use crate::storage::key::{decode_local, local_span};
-use crate::storage::log_store::{LogBatch, LogItem, LogReader, LogStore, StoredReplica};
-use crate::types::{ClusterVersion, FIRST_RANGE};
+use crate::types::ClusterVersion;
 
 /// Gives every child both its state and its log. Returns false if the data engine and the logs do not belong together.
 pub(crate) fn finish_splits<S: LogStore, E: Engine>(

@@ -1,12 +1,12 @@
 //! The [`Disk`].
 
 use raft::{RangeId, Time, WriteSeq};
+use storage::engine::Engine;
+use storage::log_store::{LogBatch, LogItem};
 
 use super::flushing::Flushing;
 use super::log_writes::{BatchSeq, LogWrites};
 use crate::replica::Settings;
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogBatch, LogItem};
 
 /// Both kinds of storage. The caller of the store writes the log and flushes the engine; this tracks how far it is.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! The first voters of a cluster. It is bootstrapped once, on particular disks, and a repeated request must name the same.
 
 use raft::{ClusterId, Configuration, DiskId, Entry, NodeId, Payload, RangeId};
+use storage::FIRST_RANGE;
+use storage::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
 
 use super::changes::FORMER_MAX_MEMBERS;
-use crate::storage::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
 use crate::store::AdminError;
-use crate::types::FIRST_RANGE;
 
 /// Checks the voters in a bootstrap request, and returns the node that `disk` is among them.
 pub(super) fn check_voters(voters: &[(NodeId, DiskId)], disk: DiskId) -> Result<NodeId, AdminError> {

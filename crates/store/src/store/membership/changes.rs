@@ -4,17 +4,18 @@
 use std::collections::BTreeSet;
 
 use raft::{Change, ChangeError, ChangeResult, LogPosition};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::decommission::Action;
 use crate::command::layout::{Drain, LayoutChange};
 use crate::command::request::{Request, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Replica};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::balancer::check_dispensable;
 use crate::store::{AdminError, AdminReply, Store};
-use crate::types::{ClusterVersion, FIRST_RANGE};
+use crate::types::ClusterVersion;
 
 /// How long a call waits for the user ranges, in election timeouts.
 const PATIENCE: u32 = 3;

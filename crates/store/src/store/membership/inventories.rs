@@ -1,13 +1,13 @@
 //! Exchanges the inventories for the [check after a restore](super::restore_check), and enforces its verdict.
 
 use raft::{Body, Message, NodeId, Target};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use crate::command::control::{ControlMessage, Inventory, RequestId};
 use crate::replica::{Now, Replica};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
-use crate::types::FIRST_RANGE;
 
 /// A cluster with more ranges compares nothing. Each node would have to go through all replicas of all nodes, just when
 /// it is needed for elections.

@@ -16,15 +16,15 @@ pub(super) use state::Membership;
 pub use state::Roster;
 
 use raft::{ClusterId, DiskId, NodeId};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::disk::{BatchSeq, mirror};
 use super::{AdminError, AdminReply, Store};
 use crate::command::request::Token;
 use crate::range::RangeState;
 use crate::replica::{Now, StoreFault};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
-use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Bootstraps a cluster on this disk. Returns the answer, unless it has to wait for the log.

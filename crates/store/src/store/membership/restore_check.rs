@@ -10,11 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{Configuration, LogIndex, LogPosition, NodeId, RangeId, ReplicaId, Target, Time};
+use storage::FIRST_RANGE;
 
 use crate::command::control::{Inventory, InventoryItem};
 use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
-use crate::types::FIRST_RANGE;
 
 /// How many election timeouts a node waits for members that do not answer.
 const PATIENCE: u32 = 5;

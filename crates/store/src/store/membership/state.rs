@@ -8,13 +8,13 @@ use raft::{
     Body, Boot, ClusterId, Configuration, DiskId, Entry, HardState, Header, LogPosition, LogWrite, Message,
     NodeId, Peer, ReplicaId, Status, Target, WriteSeq,
 };
+use storage::FIRST_RANGE;
+use storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 
 use super::bootstrap::{check_repeated, check_voters, voters_of_first};
 use crate::command::request::Token;
 use crate::mutant::{Mutant, planted};
-use crate::storage::log_store::{DiskIdentity, FirstVoters, LogItem};
 use crate::store::{AdminError, BatchSeq};
-use crate::types::FIRST_RANGE;
 
 /// The members of a cluster, as reported by another node.
 #[derive(Clone, PartialEq, Eq, Debug)]

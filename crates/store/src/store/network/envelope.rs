@@ -126,7 +126,8 @@ mod tests {
         TimestampBlock, TimestampRequest,
     };
     use crate::command::effects::SessionUse;
-    use crate::types::{Bounds, LeaseName, Timestamp};
+    use crate::types::LeaseName;
+    use keys::{Bounds, Timestamp};
     use placement::MoveStep;
     use raft::{Append, LogIndex, LogPosition, NodeId, Payload, RangeId, ReplicaId, Term};
 

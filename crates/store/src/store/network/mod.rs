@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use raft::{FollowerState, NodeId, Outgoing, Peer, RangeId, Target};
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::Store;
 use crate::command::control::{ControlMessage, Hearing};
 use crate::replica::{Now, Peers};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 
 /// Returns whether a node is this one, or has been heard lately.
 pub(super) fn is_alive(peers: &Peers, node: NodeId) -> bool {

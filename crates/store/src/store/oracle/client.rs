@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::{Boot, RangeId, Target, Time};
 
 use super::stock::{SPARES, Stock};
@@ -15,7 +16,6 @@ use crate::command::layout::Layout;
 use crate::command::request::{self, Reply, RequestError, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Settings, Spares};
-use crate::types::Timestamp;
 
 /// How long new jobs wait for the answer to the last request before they get one of their own.
 const PAUSE: Duration = Duration::from_millis(5);

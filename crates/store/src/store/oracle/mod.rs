@@ -8,6 +8,8 @@ pub(super) use client::OracleClient;
 use std::sync::Arc;
 
 use raft::RangeId;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::Store;
 use super::replicas::Replicas;
@@ -17,8 +19,6 @@ use crate::command::layout::Layout;
 use crate::command::request::{Reply, RequestError, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, SHORT_MILLIS};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Answers [`Request::Begin`](crate::command::request::Request::Begin) with a timestamp from the next request.

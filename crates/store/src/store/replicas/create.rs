@@ -3,18 +3,19 @@
 //! Replicas of one node never overlap, because data are stored by key alone. So the child of a split takes a snapshot only
 //! once its parent on this node, if there is one, is past the split.
 
+use keys::Bounds;
 use raft::{
     Body, Entry, HardState, Identity, LogIndex, Message, Raft, RangeId, ReplicaId, Restored, SnapshotMeta,
     Target,
 };
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::{LogItem, LogReader};
 
 use crate::command::control::ControlMessage;
 use crate::range::RangeState;
 use crate::replica::{Now, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogItem, LogReader};
 use crate::store::Store;
-use crate::types::{Bounds, FIRST_RANGE};
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Puts a replica into service.

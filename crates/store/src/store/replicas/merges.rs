@@ -2,14 +2,14 @@
 //! [`merge`](crate::replica) has the rules of their leaders.
 
 use raft::{Body, Entry, Header, LogIndex, Message, Payload, RangeId, Target};
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use crate::command::control::ControlMessage;
 use crate::command::effects::{self, MergeStep};
 use crate::mutant::{Mutant, planted};
 use crate::range::{Merging, RangeState, flushed_applied};
 use crate::replica::{Now, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 impl<L: LogReader, E: Engine> Store<L, E> {

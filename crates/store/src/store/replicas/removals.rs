@@ -10,8 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{RangeId, ReplicaId};
+use storage::log_store::LogItem;
 
-use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
 
 /// How many replicas the snapshot worker clears at a time. It moves no snapshots meanwhile.

@@ -1,13 +1,13 @@
 //! Removes the replicas that the directory shows to be removed or merged.
 
 use raft::RangeId;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::state::Verdict;
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::Now;
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
 use crate::store::disk::mirror;
 

@@ -4,12 +4,12 @@
 
 use bytes::Bytes;
 use raft::{LogIndex, NodeId, RangeId, SnapshotId, SnapshotMeta};
+use storage::engine::Engine;
+use storage::log_store::{LogItem, LogReader};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
 use crate::replica::{History, Now, SnapshotEvent};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::{LogItem, LogReader};
 use crate::store::Store;
 
 /// A message from the snapshot worker to the store.

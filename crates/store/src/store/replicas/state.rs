@@ -4,7 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use bytes::Bytes;
+use keys::{Bounds, KeyPosition, LOWEST_KEY};
 use raft::{NodeId, Peer, RangeId, ReplicaId, SnapshotId, Target};
+use storage::engine::Span;
+use storage::log_store::LogItem;
+use storage::{FIRST_RANGE, LookupMap};
 
 use super::counts::RangeCounts;
 use super::removals::Removals;
@@ -13,10 +17,7 @@ use crate::command::directory::Directory;
 use crate::mutant::{Mutant, planted};
 use crate::range::{Merging, RangeKind, RangeState};
 use crate::replica::{History, KeyOwners, MAX_REPLICAS, Replica, SnapshotEvent, Standing};
-use crate::storage::engine::Span;
-use crate::storage::log_store::LogItem;
 use crate::store::BatchSeq;
-use crate::types::{Bounds, FIRST_RANGE, LOWEST_KEY, LookupMap, Place};
 
 /// The replicas by range.
 #[derive(Debug, Default)]
@@ -336,7 +337,7 @@ impl Replicas {
 
     /// Returns the replica whose keys end where the directory has those of `range` begin.
     pub(super) fn left_of(&self, range: RangeId) -> Option<RangeId> {
-        self.key_owners.find(Place::Below(&self.directory().get(range)?.bounds.start))
+        self.key_owners.find(KeyPosition::Below(&self.directory().get(range)?.bounds.start))
     }
 
     pub(super) fn has_unreviewed(&self) -> bool {

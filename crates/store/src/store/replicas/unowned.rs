@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use keys::Bounds;
 use raft::NodeId;
+use storage::engine::Span;
+use storage::key::user_span;
 
 use crate::command::directory::Directory;
 use crate::mutant::{Mutant, planted};
 use crate::replica::KeyOwners;
-use crate::storage::engine::Span;
-use crate::storage::key::user_span;
-use crate::types::Bounds;
 
 /// Where such keys may be left.
 #[derive(Debug, Default)]

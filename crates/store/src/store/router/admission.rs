@@ -2,10 +2,10 @@
 //! it while no other one needs any, and always gets its equal part.
 
 use raft::RangeId;
+use storage::LookupMap;
 
 use crate::command::request::Token;
 use crate::replica::Settings;
-use crate::types::LookupMap;
 
 /// The requests in progress, in bytes.
 #[derive(Debug, Default)]

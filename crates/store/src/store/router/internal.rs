@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{RangeId, Target};
 
 use super::admission::Admission;
 use crate::command::request::{self, Reply, Token};
 use crate::command::transaction::{Message, TxnStep, Vote};
 use crate::replica::Settings;
-use crate::types::Timestamp;
 
 /// The internal requests in progress. Only steps are remembered, because their replies go back to their senders.
 #[derive(Debug, Default)]

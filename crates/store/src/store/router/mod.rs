@@ -11,7 +11,11 @@ pub(super) use throttle::Throttle;
 pub use throttle::{OVERRUN_PERCENT, STOPPED_PERCENT};
 
 use bytes::Bytes;
+use keys::KeyPosition;
 use raft::{NodeId, RangeId};
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::{SetBack, Store};
 use crate::command::etcd::Command;
@@ -23,9 +27,6 @@ use crate::range::GapView;
 use crate::range::etcd::Reader;
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
-use crate::types::{FIRST_RANGE, Place};
 
 /// The most delayed writes that go on at once, so that heartbeats do not wait for a long queue.
 const DELAYED_PER_CALL: usize = 128;
@@ -99,7 +100,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if let Some(leader) = self.reads_instead(&call.request) {
             return self.outbox.refuse(token, RequestError::NotLeader { leader: Some(leader) });
         }
-        let place = self.replicas.system().and_then(|_| call.request.place());
+        let place = self.replicas.system().and_then(|_| call.request.position());
         let Some(range) = place.map_or(Some(FIRST_RANGE), |place| self.replicas.key_owners().find(place))
         else {
             let near =
@@ -174,7 +175,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             recorded.outcome.and(recorded.anchor)
         };
         let anchors: Vec<_> = self.replicas.user_ranges().filter_map(anchor_in).collect();
-        let is_asked = |anchor: &Bytes| asked.state().descriptor().contains(Place::at(anchor));
+        let is_asked = |anchor: &Bytes| asked.state().descriptor().contains(KeyPosition::at(anchor));
         !anchors.is_empty() && !anchors.iter().any(is_asked)
     }
 
@@ -183,7 +184,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Request::Read(Read { query, consistency: Consistency::Stale(_) }) = request else { return None };
         let (regions, me) = (&self.replicas.system()?.state().layout().regions, self.membership.node());
         // Two members that both wait for their copy must not name each other.
-        let of = self.replicas.directory().nearest(query.place()).filter(|of| of.seat(me).is_none())?;
+        let of = self.replicas.directory().nearest(query.position()).filter(|of| of.seat(me).is_none())?;
         let own = regions.members().get(&me)?;
         let copies = of.seats.iter().filter(|seat| seat.is_voter || of.are_learners_fed);
         copies
@@ -192,7 +193,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     /// Returns the error for keys that have no replica here. It names a node that knows more.
-    fn not_here(&self, place: Option<Place<'_>>) -> RequestError {
+    fn not_here(&self, place: Option<KeyPosition<'_>>) -> RequestError {
         let oracle = self
             .replicas
             .first()
@@ -208,7 +209,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     /// Returns another node that has a place according to the directory: the leader if it is alive, or else a voter.
-    fn holder_of(&self, place: Place<'_>) -> Option<NodeId> {
+    fn holder_of(&self, place: KeyPosition<'_>) -> Option<NodeId> {
         let of = self.replicas.directory().nearest(place)?;
         [of.leader].into_iter().chain(of.nodes(true)).find(|node| self.peers.liveness.is_alive(*node))
     }

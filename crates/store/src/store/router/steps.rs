@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keys::KeyPosition;
 use raft::{RangeId, Target};
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use crate::command::control::ControlMessage;
 use crate::command::request::{Call, Request, Token};
 use crate::command::transaction::{Message, TxnStep};
 use crate::mutant::{Mutant, planted};
 use crate::replica::Now;
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
-use crate::types::Place;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Passes on what the replicas have for each other, until nothing is left.
@@ -44,11 +44,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let leader = match self
             .replicas
             .key_owners()
-            .find(Place::at(key))
+            .find(KeyPosition::at(key))
             .and_then(|range| self.replicas.get(range))
         {
             Some(replica) => replica.leader_target(),
-            None => self.holder_of(Place::at(key)).and_then(|node| self.replicas.target(node)),
+            None => self.holder_of(KeyPosition::at(key)).and_then(|node| self.replicas.target(node)),
         };
         leader.unwrap_or(self.peers.me())
     }
@@ -69,8 +69,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         {
             return;
         }
-        let Some(range) =
-            self.replicas.system().and_then(|_| self.replicas.key_owners().find(Place::at(&message.to)))
+        let Some(range) = self
+            .replicas
+            .system()
+            .and_then(|_| self.replicas.key_owners().find(KeyPosition::at(&message.to)))
         else {
             return;
         };

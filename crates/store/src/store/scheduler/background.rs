@@ -2,13 +2,13 @@
 //! [catch up](super::catch_up).
 
 use raft::{LogRead, NodeId, RangeId, Time};
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use super::sweeps::Step;
 use super::unquiesce::Cause;
 use crate::replica::{Now, Replica, SweepProgress};
 use crate::snapshot::pace::Load;
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 /// An unquiesced range that has found a leader is waited for at most this many election timeouts.

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::{RangeId, Time};
-
-use crate::types::LookupMap;
+use storage::LookupMap;
 
 /// The resolution of deadlines. All ranges that fall due in the same slot are served together.
 pub const SLOT: Duration = Duration::from_millis(10);

@@ -1,15 +1,15 @@
 //! What a node of a split cluster does once per heartbeat, for all of its ranges together.
 
 use raft::Target;
+use storage::FIRST_RANGE;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use crate::command::control::{Alive, ControlMessage};
 use crate::command::effects::SessionUse;
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Replica};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
-use crate::types::FIRST_RANGE;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Does a round if one is due.

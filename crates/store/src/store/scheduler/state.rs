@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::{RangeId, Time};
+use storage::FIRST_RANGE;
 
 use super::deadlines::Deadlines;
 use super::sweeps::{Step, Sweeps};
@@ -11,7 +13,6 @@ use super::unquiesce::{Cause, Queue};
 use crate::command::effects::SessionUse;
 use crate::range::FIRST_USER_RANGE;
 use crate::replica::{Settings, SweepPriority};
-use crate::types::{FIRST_RANGE, Timestamp};
 
 /// What is due, and when.
 #[derive(Debug, Default)]

@@ -13,11 +13,11 @@
 //! reads that of its right half from one view, and the frozen half no longer changes anything that is taken over.
 
 use raft::RangeId;
+use storage::engine::Engine;
+use storage::log_store::LogReader;
 
 use crate::command::control::TimestampBlock;
 use crate::replica::{Context, Now, Outbox, Replica, StoreFault};
-use crate::storage::engine::Engine;
-use crate::storage::log_store::LogReader;
 use crate::store::Store;
 
 /// The threads that can help with a step.

@@ -1,9 +1,11 @@
 //! Reads encoded values from a buffer, and refuses encodings that no version writes.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
 
 use super::Malformed;
-use crate::types::{Owner, Timestamp, Ttl};
+use crate::types::Owner;
 
 /// The unread part of a buffer.
 pub(crate) struct Reader<'a> {

@@ -1,6 +1,8 @@
 //! Writes encoded values to a sink.
 
-use crate::types::{Owner, Timestamp};
+use keys::Timestamp;
+
+use crate::types::Owner;
 
 /// A destination for bytes.
 pub(crate) trait Sink {

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::Time;
 
 use super::watcher::Watcher;
@@ -14,7 +15,6 @@ use super::{Create, Demand, NO_WATCH, News, Request, Response, Settings, StreamI
 use crate::command::etcd::{Error, EventId, KeyRange, Revision, Revisions};
 use crate::command::request::RequestError;
 use crate::mutant::{Mutant, planted};
-use crate::types::Timestamp;
 use crate::watch::{WatchError, WatchId, Watches};
 
 /// The maximum number of answers to requests that the client has not read yet.

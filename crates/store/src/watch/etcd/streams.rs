@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::Time;
+use storage::engine::View;
 
 use super::stream::{Shared, Stream};
 use super::{Demand, Request, Response, Settings, StreamId};
@@ -14,8 +16,6 @@ use crate::command::request::{
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeError;
 use crate::range::etcd::{Reader, changes_page, event_at};
-use crate::storage::engine::View;
-use crate::types::Timestamp;
 use crate::watch::{Status, WatchError, Watches};
 
 /// When to try again during an import, in milliseconds.

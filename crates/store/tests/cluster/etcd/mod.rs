@@ -9,6 +9,7 @@ mod watches;
 
 use std::time::Duration;
 
+use storage::memory::MemoryView;
 use store::command::etcd::{
     Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
 };
@@ -17,7 +18,6 @@ use store::mutant::Mutant;
 use store::range::GapView;
 use store::range::etcd::Reader;
 use store::replica::Settings;
-use store::storage::memory::MemoryView;
 use store::types::ClusterVersion;
 
 use crate::cluster::catches;

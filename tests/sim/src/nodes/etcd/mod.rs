@@ -20,9 +20,9 @@ pub(super) use model::Model;
 
 use std::collections::BTreeMap;
 
+use storage::engine::{Cursor, Engine, View};
+use storage::key::etcd::tables_span;
 use store::command::request::{self, Reply, Token};
-use store::storage::engine::{Cursor, Engine, View};
-use store::storage::key::etcd::tables_span;
 
 use super::event;
 use super::world::World;

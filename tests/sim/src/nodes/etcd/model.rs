@@ -5,12 +5,12 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use keys::Timestamp;
 use store::command::etcd::{
     Answer, Command, Compare, Error, KeyRange, KeyValue, Metadata, Operation, OperationResult, Put, Range,
     RangeResult, Relation, Response, Revision, SortTarget, Target, Txn, TxnResult, Update,
 };
 use store::range::etcd::Event;
-use store::types::Timestamp;
 use store::watch::etcd::Create;
 
 /// The longest TTL in seconds.

@@ -1,10 +1,10 @@
 //! The known gaps of a replica: how writes cut them, and which ones are kept. A gap that is dropped only costs time.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::Span;
 
 use super::after;
-use crate::storage::engine::Span;
-use crate::types::Timestamp;
 
 /// The memory for a list, in bytes. It holds about a hundred gaps with short keys.
 const MAX_BYTES: usize = 16 << 10;

@@ -20,13 +20,14 @@ pub use view::GapView;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use keys::Timestamp;
+use storage::engine::{Batch, Change, View};
+use storage::key::etcd::INDEX_PREFIX;
+use storage::key::{DecodeError, after_versions, filter_prefix, split_version};
+
 use self::list::List;
 use self::runs::Run;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{Batch, Change, View};
-use crate::storage::key::etcd::INDEX_PREFIX;
-use crate::storage::key::{DecodeError, after_versions, filter_prefix, split_version};
-use crate::types::Timestamp;
 
 /// The known gaps of a replica, at its applied position.
 #[derive(Debug)]

@@ -4,10 +4,11 @@
 //! A run includes the gaps next to it, and the start of the scan if no value lies in between. So the gaps of a queue
 //! touch each other, and also cover the keys that were already swept.
 
+use keys::Timestamp;
+use storage::engine::Span;
+use storage::key::{after_versions, decode_value};
+
 use super::{Hint, split};
-use crate::storage::engine::Span;
-use crate::storage::key::{after_versions, decode_value};
-use crate::types::Timestamp;
 
 /// Deleted keys in a row.
 #[derive(Debug)]

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use keys::Timestamp;
+use storage::engine::{Cursor, Engine, STEPS_BEFORE_SEEK, Span, View};
+use storage::key::decode_value;
+
 use super::list::{Gap, overlapping};
 use super::{Gaps, Run, after, split};
 use crate::range::{ReadBudget, StateError};
-use crate::storage::engine::{Cursor, Engine, STEPS_BEFORE_SEEK, Span, View};
-use crate::storage::key::decode_value;
-use crate::types::Timestamp;
 
 impl Gaps {
     pub(crate) fn is_survey_due(&self) -> bool {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, EngineError, Span, View};
 
 use super::Hint;
 use super::list::{Gap, List, containing, overlapping};
 use super::runs::Runs;
 use crate::mutant::{Mutant, planted};
-use crate::storage::engine::{Cursor, EngineError, Span, View};
-use crate::types::Timestamp;
 
 /// A view whose [scans](View::cursor_at) skip the gaps that were known at its time, and look for more.
 #[derive(Clone, Debug)]

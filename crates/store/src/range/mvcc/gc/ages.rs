@@ -3,9 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use keys::Timestamp;
 use raft::Time;
-
-use crate::types::Timestamp;
 
 /// The number of samples for the longest age.
 const SAMPLES: u32 = 32;

@@ -6,7 +6,7 @@
 //! A version is garbage if a newer one at or below the threshold shadows it, because every read at the threshold or
 //! above sees the newer one. A tombstone is garbage once it no longer shadows anything. Versions are dropped according
 //! to the threshold of the last *flush*: they stay gone after a crash, and the replica must then still know that they
-//! cannot be read. The engine's [compactions](crate::storage::garbage) drop most of them, and sweeps the rest.
+//! cannot be read. The engine's [compactions](storage::garbage) drop most of them, and sweeps the rest.
 
 mod ages;
 mod sweep;
@@ -17,14 +17,14 @@ pub use sweep::{Sweep, gc_batch, is_garbage};
 use std::time::Duration;
 
 use bytes::Bytes;
+use keys::Timestamp;
 use raft::{RangeId, Time};
+use storage::engine::{Engine, View};
+use storage::key::{Local, local};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::state::codec;
 use crate::range::{RangeState, StateError};
-use crate::storage::engine::{Engine, View};
-use crate::storage::key::{Local, local};
-use crate::types::Timestamp;
 
 /// The shortest retention time, whatever is configured and however low the disk space is.
 pub const LEAST_RETENTION: Duration = Duration::from_secs(60);
@@ -79,12 +79,13 @@ fn decode_threshold(stored: Option<Bytes>) -> Result<Timestamp, StateError> {
 
 #[cfg(test)]
 mod tests {
+    use storage::engine::Batch;
+    use storage::memory::MemoryEngine;
+
     use super::*;
     use crate::command::transaction::{Lock, Priority};
     use crate::mutant::Planted;
     use crate::range::state::Descriptor;
-    use crate::storage::engine::Batch;
-    use crate::storage::memory::MemoryEngine;
     use crate::types::ClusterVersion;
 
     const RANGE: RangeId = RangeId(2);

@@ -1,11 +1,12 @@
 //! Sweeps, which remove garbage. Unlike a compaction filter, a sweep sees all levels of the engine, so it may drop
 //! tombstones.
 
+use keys::Timestamp;
+use storage::engine::{Batch, Cursor, STEPS_BEFORE_SEEK, Span, View};
+use storage::key::{decode_value, seek_version, split_version};
+
 use crate::mutant::{Mutant, planted};
 use crate::range::{StateError, effort};
-use crate::storage::engine::{Batch, Cursor, STEPS_BEFORE_SEEK, Span, View};
-use crate::storage::key::{decode_value, seek_version, split_version};
-use crate::types::Timestamp;
 
 /// Returns whether a pass over the versions of a key, from new to old, may drop `version`.
 ///

@@ -1,17 +1,17 @@
 //! Pages of changes. They come from the [recent changes](RecentChanges), or else from a scan of the versions.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::{Cursor, Engine, View};
+use storage::key::{
+    after_versions, decode_ttl, decode_value, seek_version, split_version, user_key, user_span,
+};
 
 use super::point;
 use super::rows::{of_key, pass};
 use crate::command::request::{Changes, ChangesPage, Content, Event, Limits};
 use crate::range::recent::RecentChange;
 use crate::range::{RangeError, ReadBudget, RecentChanges, StateError};
-use crate::storage::engine::{Cursor, Engine, View};
-use crate::storage::key::{
-    after_versions, decode_ttl, decode_value, seek_version, split_version, user_key, user_span,
-};
-use crate::types::Timestamp;
 
 /// A page examines this many times fewer keys than that of a scan, so that a long catch-up does not delay clients.
 const YIELDING: usize = 4;

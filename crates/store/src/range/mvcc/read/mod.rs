@@ -17,10 +17,11 @@ pub(in crate::range) use point::{find, last_change, newest, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};
 
+use keys::Timestamp;
+use storage::engine::View;
+
 use crate::command::request::{Limits, Page, RequestError, Scan, Versioned};
 use crate::range::RangeError;
-use crate::storage::engine::View;
-use crate::types::Timestamp;
 
 /// Reads at a timestamp that has been applied. Scans need a view, and gets take any [`Versions`].
 pub struct Reader<'a, V, T> {

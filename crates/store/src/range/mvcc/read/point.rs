@@ -1,13 +1,14 @@
 //! Reads of a single key.
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
+use storage::engine::{Engine, EngineError, View};
+use storage::key::{decode_ttl, decode_value, split_version, version};
 
 use super::rows::is_change;
 use crate::command::request::Versioned;
 use crate::range::{RangeError, StateError};
-use crate::storage::engine::{Engine, EngineError, View};
-use crate::storage::key::{decode_ttl, decode_value, split_version, version};
-use crate::types::{Timestamp, Ttl};
 
 /// Where single keys are read: a view, or the current state of an engine.
 pub trait Versions {

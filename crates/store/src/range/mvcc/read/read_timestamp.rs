@@ -1,7 +1,8 @@
 //! The timestamps at which a leader may read.
 
+use keys::Timestamp;
+
 use crate::command::request::RequestError;
-use crate::types::Timestamp;
 
 /// How far ahead of physical time a read may be.
 const AHEAD_MILLIS: u64 = 5_000;

@@ -6,12 +6,13 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::Ttl;
+use storage::engine::{Cursor, STEPS_BEFORE_SEEK, Span, View};
+use storage::key::{after_versions, decode_ttl, decode_value, seek_version, split_version, user_key};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::{ReadBudget, StateError};
-use crate::storage::engine::{Cursor, STEPS_BEFORE_SEEK, Span, View};
-use crate::storage::key::{after_versions, decode_ttl, decode_value, seek_version, split_version, user_key};
-use crate::types::{Timestamp, Ttl};
 
 /// A row at the requested timestamp.
 pub(crate) struct FoundRow<'a> {

@@ -3,13 +3,13 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use keys::Timestamp;
+use storage::engine::View;
+use storage::key::user_span;
 
 use super::rows::{FoundRow, Left, forward, reverse};
 use crate::command::request::{Limits, Page, RequestError, Row, Scan};
 use crate::range::{RangeError, ReadBudget};
-use crate::storage::engine::View;
-use crate::storage::key::user_span;
-use crate::types::Timestamp;
 
 pub(super) fn page<V: View>(
     view: &V,
