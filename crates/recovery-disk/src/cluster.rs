@@ -36,7 +36,7 @@ pub fn found<S: LogStore, E: Engine>(
     boot: u64,
 ) -> Result<(), Error> {
     let (id, cluster) = read(plan)?;
-    store::store::found(log, engine, (id, NodeId(me)), boot, &cluster)?;
+    store::store::initialize_disk(log, engine, (id, NodeId(me)), boot, &cluster)?;
     if cluster.has_etcd { etcd::build(engine, plan) } else { Ok(()) }
 }
 

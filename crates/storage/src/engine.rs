@@ -39,7 +39,9 @@ pub enum Change {
 }
 
 impl Change {
-    pub(crate) fn key(&self) -> &[u8] {
+    /// Returns the key that is put or deleted.
+    #[must_use]
+    pub fn key(&self) -> &[u8] {
         let (Change::Put { key, .. } | Change::Delete { key }) = self;
         key
     }

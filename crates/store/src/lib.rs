@@ -7,7 +7,7 @@
 //! ```text
 //!   watch            the watches of a node, as a client of the stores: turns pages of changes into ordered streams
 //!   snapshot_worker  transfers the snapshots of all ranges of a node, on a thread of its own
-//!   store            all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and replies
+//!   store            all ranges of a node: takes envelopes and requests, returns envelopes, one log batch and responses
 //!   replica          one range on one node: its Raft group, waiting clients, the timestamp oracle, two-phase commit
 //!   snapshot         a range on its way to another node: cut from a view, paced, staged, installed
 //!   range            one range without Raft: evaluation on the leader, application everywhere, MVCC, sessions

@@ -393,27 +393,27 @@ mutants::mutants! {
     /// A leadership returns to its region as soon as a node there is fit.
     ReturnsAtOnce,
     /// Spare timestamps stay after a later block was used.
-    SpareBelowRead,
-    /// A leader takes spare timestamps that were asked for before its leadership.
-    SpareBeforeOffice,
-    /// The steps of transactions take spare timestamps.
-    StepTakesSpare,
-    /// Spare timestamps never expire.
-    SpareStays,
+    PrefetchedBelowRead,
+    /// A leader takes prefetched timestamps that were asked for before its leadership.
+    PrefetchedBeforeOffice,
+    /// The steps of transactions take prefetched timestamps.
+    StepTakesPrefetched,
+    /// Prefetched timestamps never expire.
+    PrefetchedStays,
     /// A range has local writes although some of its keys lie under another rule.
     LocalBeyondRule,
-    /// A write takes a spare timestamp although this node does not know its session yet.
-    SpareMissesSession,
+    /// A write takes a prefetched timestamp although this node does not know its session yet.
+    PrefetchedMissesSession,
     /// A watch responds while local writes can still get a timestamp before its start.
     WatchStartsOpen,
-    /// A gap still covers a key after it was written.
-    GapHidesWrite,
-    /// A scan skips a gap whose keys were deleted after its timestamp.
-    GapHidesOlderValue,
-    /// A replica keeps its gaps when a snapshot is installed.
-    GapsSurviveSnapshot,
-    /// A replica keeps its gaps when keys leave the range and return.
-    GapsSurviveMerge,
+    /// A tombstone span still covers a key after it was written.
+    TombstoneSpanHidesWrite,
+    /// A scan skips a tombstone span whose keys were deleted after its timestamp.
+    TombstoneSpanHidesOlderValue,
+    /// A replica keeps its tombstone spans when a snapshot is installed.
+    TombstoneSpansSurviveSnapshot,
+    /// A replica keeps its tombstone spans when keys leave the range and return.
+    TombstoneSpansSurviveMerge,
     /// An etcd transaction that changes nothing reports the applied revision, although it saw effects in flight.
     HeaderBehind,
     /// An etcd transaction that changes nothing is answered at once.
@@ -445,7 +445,7 @@ mutants::mutants! {
     /// The leader's lease confirms a read of the etcd keyspace.
     CatchesUpByLease,
     /// The leader's lease confirms the outcome of an etcd command that changes nothing.
-    EtcdReplyByLease,
+    EtcdResponseByLease,
 }
 
 mutants::planting!();

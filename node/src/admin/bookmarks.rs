@@ -4,7 +4,7 @@ use keys::Timestamp;
 use proto::admin::v1 as pb;
 use proto::admin::v1::bookmarks_server::Bookmarks;
 use store::command::bookmark::Bookmark;
-use store::command::request::{self, Reply, RequestError};
+use store::command::request::{self, RequestError};
 use tonic::{Request, Response, Status};
 
 use super::errors;
@@ -24,7 +24,7 @@ pub struct BookmarksService {
 }
 
 impl BookmarksService {
-    async fn call(&self, request: request::Request) -> Result<Reply, Status> {
+    async fn call(&self, request: request::Request) -> Result<request::Response, Status> {
         self.requests.call(request).await.map_err(|error| match error {
             RequestError::BookmarkChanged => Status::aborted(error.to_string()),
             RequestError::TooOld { .. } => Status::out_of_range(error.to_string()),
@@ -53,7 +53,7 @@ impl Bookmarks for BookmarksService {
         let bookmark = Box::new(Bookmark { name: name.into(), timestamp: Timestamp(timestamp), content });
         let replaces = Some(replaces).filter(|id| *id > 0);
         match self.call(request::Request::SetBookmark { replaces, bookmark }).await? {
-            Reply::Hold { id } => Ok(Response::new(pb::SetBookmarkResponse { id })),
+            request::Response::Hold { id } => Ok(Response::new(pb::SetBookmarkResponse { id })),
             _ => Err(Status::internal("the store returned the wrong kind of answer")),
         }
     }

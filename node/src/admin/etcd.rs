@@ -9,7 +9,7 @@ use proto::backup::v1::Row;
 use recovery::etcd::Item;
 use recovery_disk::etcd;
 use store::command::etcd::{Command, Error, Import, Revision};
-use store::command::request::{self, Limits, Reply, RequestError};
+use store::command::request::{self, Limits, RequestError};
 use store::range::etcd::Failure;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -99,7 +99,7 @@ impl EtcdDataService {
     async fn import(&self, id: u64, step: Import) -> Result<Revision, Status> {
         let request = request::Request::Etcd(Box::new(Command::Import(id, step)));
         match self.requests.call(request).await.map_err(|error| self.failed(&error))? {
-            Reply::Etcd(outcome) => outcome.map(|response| response.revision).map_err(|error| match error {
+            request::Response::Etcd(outcome) => outcome.map(|response| response.revision).map_err(|error| match error {
                 Error::Importing => errors::impossible(
                     "another export is being imported: repeat that import, or end it with `kvctl import --etcd --abandon`",
                 ),

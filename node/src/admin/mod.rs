@@ -23,7 +23,7 @@ use proto::admin::v1::admin_server::Admin;
 use raft::{Change, DiskId, NodeId};
 use storage::FIRST_RANGE;
 use store::replica::ReplicaStatus;
-use store::store::{AdminReply, AdminRequest};
+use store::store::{AdminRequest, AdminResponse};
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
@@ -70,7 +70,7 @@ impl AdminService {
         Ok(status.first)
     }
 
-    async fn call(&self, request: AdminRequest) -> Result<AdminReply, Status> {
+    async fn call(&self, request: AdminRequest) -> Result<AdminResponse, Status> {
         match self.handle.admin(request).await {
             Ok(reply) => Ok(reply),
             Err(AdminCallError::Stopping) => Err(stopping()),
@@ -87,7 +87,7 @@ impl AdminService {
         request: AdminRequest,
     ) -> Result<(raft::ChangeResult, pb::ChangeResponse), Status> {
         tracing::info!(?request, "membership change requested");
-        let AdminReply::Changed(result) = self.call(request).await? else {
+        let AdminResponse::Changed(result) = self.call(request).await? else {
             return Err(Status::internal("the store returned the wrong kind of answer"));
         };
         let response = pb::ChangeResponse {

@@ -13,7 +13,7 @@ use proto::v1::operation::Kind as ProtoOperation;
 use storage::Ttl;
 use store::command::request::{
     Attempt, Changes, Condition, Consistency, Content, Event, LONGEST_WAIT, LeaseId, Operation, Page, Query,
-    Read, Reply, Request, RequestError, Scan, Test, Versioned, Write, WriteOutcome,
+    Read, Request, RequestError, Response, Scan, Test, Versioned, Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
 
@@ -297,9 +297,9 @@ fn operation(asked: v1::Operation) -> Result<Operation, Refused> {
 }
 
 /// Converts the reply to a request of `method`. Returns `None` if the reply does not fit the method, which is a bug.
-pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -> Option<ProtoResult> {
+pub(super) fn response(method: Method, reply: Response, session_expiry: Duration) -> Option<ProtoResult> {
     Some(match (method, reply) {
-        (Method::Get, Reply::Value { timestamp, found }) => {
+        (Method::Get, Response::Value { timestamp, found }) => {
             let ttl_millis = ttl_millis(found.as_ref().and_then(|found| found.ttl));
             ProtoResult::Get(v1::GetResponse {
                 value: found.map(versioned),
@@ -308,37 +308,39 @@ pub(super) fn response(method: Method, reply: Reply, session_expiry: Duration) -
                 barrier: 0,
             })
         }
-        (Method::Changes, Reply::Changes(page)) => ProtoResult::Changes(v1::ChangesResponse {
+        (Method::Changes, Response::Changes(page)) => ProtoResult::Changes(v1::ChangesResponse {
             events: page.events.into_iter().map(event).collect(),
             closed: page.closed.0,
             resume: page.resume,
             ends_range: page.ends_range,
         }),
-        (Method::KeepAlive, Reply::KeptAlive(ttl)) => ProtoResult::KeepAlive(v1::KeepAliveResponse {
+        (Method::KeepAlive, Response::KeptAlive(ttl)) => ProtoResult::KeepAlive(v1::KeepAliveResponse {
             alive: ttl.is_some(),
             ttl_millis: ttl_millis(ttl),
         }),
-        (Method::Scan, Reply::Page { timestamp, page }) => ProtoResult::Scan(page_of(timestamp, page)),
-        (Method::OpenSession, Reply::Session(session)) => ProtoResult::OpenSession(v1::OpenSessionResponse {
-            session: session.0,
-            expires_after_millis: u64::try_from(session_expiry.as_millis()).unwrap_or(u64::MAX),
-        }),
-        (Method::Hold, Reply::Hold { id }) => ProtoResult::Hold(v1::HoldResponse { hold: id }),
-        (Method::ReleaseHold, Reply::Done) => ProtoResult::ReleaseHold(v1::ReleaseHoldResponse {}),
-        (Method::RaiseBarrier, Reply::Done) => ProtoResult::RaiseBarrier(v1::RaiseBarrierResponse {}),
-        (Method::EtcdCommand, Reply::Etcd(outcome)) => ProtoResult::Etcd(wire::pack_outcome(*outcome)),
-        (Method::CloseSession, Reply::Done) => ProtoResult::CloseSession(v1::CloseSessionResponse {}),
-        (Method::Settle, Reply::Settled(outcome)) => {
+        (Method::Scan, Response::Page { timestamp, page }) => ProtoResult::Scan(page_of(timestamp, page)),
+        (Method::OpenSession, Response::Session(session)) => {
+            ProtoResult::OpenSession(v1::OpenSessionResponse {
+                session: session.0,
+                expires_after_millis: u64::try_from(session_expiry.as_millis()).unwrap_or(u64::MAX),
+            })
+        }
+        (Method::Hold, Response::Hold { id }) => ProtoResult::Hold(v1::HoldResponse { hold: id }),
+        (Method::ReleaseHold, Response::Done) => ProtoResult::ReleaseHold(v1::ReleaseHoldResponse {}),
+        (Method::RaiseBarrier, Response::Done) => ProtoResult::RaiseBarrier(v1::RaiseBarrierResponse {}),
+        (Method::EtcdCommand, Response::Etcd(outcome)) => ProtoResult::Etcd(wire::pack_outcome(*outcome)),
+        (Method::CloseSession, Response::Done) => ProtoResult::CloseSession(v1::CloseSessionResponse {}),
+        (Method::Settle, Response::Settled(outcome)) => {
             ProtoResult::Settle(v1::SettleResponse { answer: outcome.map(of_any_write) })
         }
-        (Method::Begin, Reply::Begun(timestamp)) => {
+        (Method::Begin, Response::Begun(timestamp)) => {
             ProtoResult::Begin(v1::BeginResponse { timestamp: timestamp.0 })
         }
-        (Method::Claim, Reply::Claimed { timestamp, resume }) => {
+        (Method::Claim, Response::Claimed { timestamp, resume }) => {
             ProtoResult::Claim(v1::ClaimResponse { timestamp: timestamp.0, resume })
         }
-        (Method::ReleaseClaims, Reply::Done) => ProtoResult::ReleaseClaims(v1::ReleaseClaimsResponse {}),
-        (method, Reply::Write(outcome)) => return of_write(method, outcome),
+        (Method::ReleaseClaims, Response::Done) => ProtoResult::ReleaseClaims(v1::ReleaseClaimsResponse {}),
+        (method, Response::Write(outcome)) => return of_write(method, outcome),
         _ => return None,
     })
 }
@@ -523,14 +525,15 @@ mod tests {
             version: Timestamp(4),
             value: Some(Bytes::from_static(b"there")),
         };
-        let Some(ProtoResult::Write(answer)) = response(Method::Write, Reply::Write(failed), Duration::ZERO)
+        let Some(ProtoResult::Write(answer)) =
+            response(Method::Write, Response::Write(failed), Duration::ZERO)
         else {
             panic!("no answer to a write");
         };
         let failure = answer.failure.unwrap();
         let current = failure.current.unwrap();
         assert_eq!((failure.index, current.version, &current.value[..]), (3, 4, &b"there"[..]));
-        assert_eq!(response(Method::Get, Reply::Done, Duration::ZERO), None);
+        assert_eq!(response(Method::Get, Response::Done, Duration::ZERO), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::error_detail::Kind;
 use proto::v1::{BatchItem, BatchResult, ErrorDetail, GetRequest, GetResponse, ScanRequest, ScanResponse};
 use raft::{NodeId, RangeId};
-use store::command::request::{self, Reply, RequestError, Requester};
+use store::command::request::{self, RequestError, Requester, Response};
 
 use super::convert;
 use super::executor::{Executor, refusal};
@@ -77,7 +77,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
         }
     }
 
-    fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Reply>) {
+    fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Response>) {
         if let Some(refused) = self.late_refusal(kept.as_ref(), &reply) {
             self.executor.0.book.guard().tally().refused(&refused);
             return self.refuse(errors::refused(&refused));
@@ -126,7 +126,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
     fn late_refusal(
         &self,
         request: Option<&ProtoRequest>,
-        reply: &request::Result<Reply>,
+        reply: &request::Result<Response>,
     ) -> Option<Refusal> {
         if let Err(RequestError::NotOwner { what }) = reply {
             return Some(Refusal::NotOwner(self.caller.clone(), what));
@@ -141,7 +141,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
         self.executor.0.book.guard().gate().first_readable(&self.caller, key) == Some(key)
     }
 
-    fn answer(self, request: Option<&ProtoRequest>, reply: Reply) {
+    fn answer(self, request: Option<&ProtoRequest>, reply: Response) {
         let Some(mut response) =
             convert::response(self.method, reply, self.executor.0.settings.session_expiry)
         else {

@@ -15,7 +15,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, Stream, StreamExt};
 use raft::Time;
 use store::command::etcd::{Error, KeyRange};
-use store::command::request::{self, Reply, RequestError, Token};
+use store::command::request::{self, RequestError, Token};
 use store::range::RangeError;
 use store::range::etcd::Event;
 use store::watch::WatchError;
@@ -40,7 +40,7 @@ impl Machine for Streams {
     type Id = StreamId;
     type Read = HistoryRead;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>) {
+    fn answered(&mut self, now: Time, token: Token, reply: request::Result<request::Response>) {
         self.answered(now, token, reply);
     }
 
@@ -85,7 +85,7 @@ impl Etcd {
         tokio::join!(follow, drive, self.detect_stalls());
     }
 
-    async fn read_history(&self, read: HistoryRead) -> request::Result<Reply> {
+    async fn read_history(&self, read: HistoryRead) -> request::Result<request::Response> {
         let node = &self.0.node;
         let reader = timeout(node.patience, self.0.serializable.next()).await;
         let reader = reader.unwrap_or(Err(RequestError::NoLeader))?;

@@ -7,7 +7,7 @@ use raft::NodeId;
 use storage::engine::Engine;
 use store::range::RangeKind;
 use store::replica::SnapshotEvent;
-use store::snapshot::{Arrived, ChunkContent, ChunkReply, ChunkRequest};
+use store::snapshot::{Arrived, ChunkContent, ChunkRequest, ChunkResponse};
 use store::snapshot_worker::{self, ChunkMessage, RangeStatus, SnapshotWorker};
 use store::store::RangeCounts;
 use tokio::sync::{oneshot, watch};
@@ -34,7 +34,7 @@ pub(crate) enum Task {
     /// A peer requests a piece of a snapshot.
     Serve(NodeId, ChunkRequest, oneshot::Sender<ChunkContent>),
     /// A peer sent a piece of a snapshot.
-    Reply(NodeId, ChunkReply),
+    Response(NodeId, ChunkResponse),
 }
 
 /// The state of snapshot transfers.
@@ -164,7 +164,9 @@ impl<E: Engine<View: Send> + Send> Background<E> {
                     self.snapshot_worker.receive(from, ChunkMessage::Request(request))?;
                 }
             }
-            Task::Reply(from, reply) => self.snapshot_worker.receive(from, ChunkMessage::Reply(reply))?,
+            Task::Response(from, reply) => {
+                self.snapshot_worker.receive(from, ChunkMessage::Response(reply))?
+            }
         }
         Ok(())
     }
@@ -179,7 +181,7 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         for (node, message) in output.messages {
             match message {
                 ChunkMessage::Request(request) => inputs.push(SnapshotInput::Fetch(node, request)),
-                ChunkMessage::Reply(reply) => self.answer(node, reply),
+                ChunkMessage::Response(reply) => self.answer(node, reply),
             }
         }
         if !inputs.is_empty() {
@@ -187,8 +189,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         }
     }
 
-    fn answer(&mut self, to: NodeId, reply: ChunkReply) {
-        let ChunkReply { range, id, piece, content } = reply;
+    fn answer(&mut self, to: NodeId, reply: ChunkResponse) {
+        let ChunkResponse { range, id, piece, content } = reply;
         let request = ChunkRequest { range, id, piece };
         let waited =
             self.waiting.extract_if(.., |(node, waits_for, _)| (*node, &*waits_for) == (to, &request));

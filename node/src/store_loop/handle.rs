@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::{Header, NodeId, RangeId};
 use store::command::request::RequestError;
-use store::range::GapView;
 use store::range::Policy;
+use store::range::SkippingView;
 use store::range::etcd::Reader;
 use store::replica::{ReplicaStatus, StoreFault};
-use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest};
-use store::store::{AdminError, AdminReply, AdminRequest, Listed, NodeEnvelope, NodeStatus, Roster};
+use store::snapshot::{ChunkContent, ChunkRequest, ChunkResponse};
+use store::store::{AdminError, AdminRequest, AdminResponse, Listed, NodeEnvelope, NodeStatus, Roster};
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
@@ -32,7 +32,7 @@ const MAX_CHUNKS: usize = 64;
 const PAGE_RANGES: usize = 256;
 
 /// Reads the etcd keyspace as it was at one moment, on any thread.
-pub(crate) type EtcdReader = Reader<GapView<RocksView>>;
+pub(crate) type EtcdReader = Reader<SkippingView<RocksView>>;
 
 /// The databases of a node, by name.
 pub(crate) type Databases = Arc<[(&'static str, Gauge)]>;
@@ -98,7 +98,7 @@ impl Handle {
     ///
     /// # Errors
     /// The store refused the call, or the process is stopping.
-    pub async fn admin(&self, request: AdminRequest) -> Result<AdminReply, AdminCallError> {
+    pub async fn admin(&self, request: AdminRequest) -> Result<AdminResponse, AdminCallError> {
         let (answered, answer) = oneshot::channel();
         self.inbox.send(Input::Admin(request, answered)).await;
         answer.await.unwrap_or(Err(AdminCallError::Stopping))
@@ -171,8 +171,8 @@ impl Handle {
     /// Passes on a piece of a snapshot that the peer `from` sent in response to
     /// [`Outbound::fetch`](crate::store_loop::Outbound::fetch). It is dropped if too many are queued, and requested
     /// again.
-    pub fn chunk_reply(&self, from: NodeId, reply: ChunkReply) {
-        self.background.push(Task::Reply(from, reply), MAX_CHUNKS);
+    pub fn chunk_reply(&self, from: NodeId, reply: ChunkResponse) {
+        self.background.push(Task::Response(from, reply), MAX_CHUNKS);
     }
 
     /// Returns the state of snapshot transfers, which is updated every second.

@@ -11,7 +11,7 @@ use store::command::request::{Request, RequestError, Requester, Token};
 use store::replica::ReplicaStatus;
 use store::snapshot::ChunkRequest;
 use store::store::{
-    AdminReply, AdminRequest, BatchSeq, Listed, NodeEnvelope, NodeStatus, Planned, Roster, StoreCall,
+    AdminRequest, AdminResponse, BatchSeq, Listed, NodeEnvelope, NodeStatus, Planned, Roster, StoreCall,
 };
 use tokio::sync::{Notify, oneshot};
 
@@ -53,7 +53,7 @@ pub(crate) enum Input {
         node: NodeId,
         unless_heard_within: Duration,
     },
-    Admin(AdminRequest, oneshot::Sender<Result<AdminReply, AdminCallError>>),
+    Admin(AdminRequest, oneshot::Sender<Result<AdminResponse, AdminCallError>>),
     Status(oneshot::Sender<NodeStatus>),
     Replica(RangeId, oneshot::Sender<Option<ReplicaStatus>>),
     Ranges {

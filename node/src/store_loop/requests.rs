@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use raft::RangeId;
-use store::command::request::{self, Reply, Request, RequestError, Requester};
+use store::command::request::{self, Request, RequestError, Requester, Response};
 use tokio::sync::{Notify, oneshot};
 
 use super::inbox::ClientRequest;
@@ -13,7 +13,7 @@ use super::queue::lock;
 use super::{clock, size};
 
 /// Called with the reply to a request.
-pub(super) type Callback = Box<dyn FnOnce(request::Result<Reply>) + Send>;
+pub(super) type Callback = Box<dyn FnOnce(request::Result<Response>) + Send>;
 
 /// Sends requests of one runtime to the store loop; cheap to clone.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ impl RequestSender {
     /// refuses the request, it runs at once. If the process stops, it gets [`RequestError::NoLeader`] when nothing
     /// was executed, and [`RequestError::OutcomeUnknown`] otherwise. If a thread panics, it is dropped without a
     /// call. Later requests can overtake it.
-    pub fn send(&self, request: Request, callback: impl FnOnce(request::Result<Reply>) + Send + 'static) {
+    pub fn send(&self, request: Request, callback: impl FnOnce(request::Result<Response>) + Send + 'static) {
         self.send_by(Requester::default(), None, request, callback);
     }
 
@@ -39,7 +39,7 @@ impl RequestSender {
         by: Requester,
         range: Option<RangeId>,
         request: Request,
-        callback: impl FnOnce(request::Result<Reply>) + Send + 'static,
+        callback: impl FnOnce(request::Result<Response>) + Send + 'static,
     ) {
         let request = ClientRequest {
             by,
@@ -64,7 +64,7 @@ impl RequestSender {
     ///
     /// # Errors
     /// Returns the same errors as [`RequestSender::send`].
-    pub async fn call(&self, request: Request) -> request::Result<Reply> {
+    pub async fn call(&self, request: Request) -> request::Result<Response> {
         let (replied, reply) = oneshot::channel();
         self.send(request, |reply| {
             // The caller may have gone away.
@@ -83,7 +83,7 @@ pub(crate) struct Mailbox {
 
 #[derive(Default)]
 struct Content {
-    replies: Vec<(Callback, request::Result<Reply>)>,
+    replies: Vec<(Callback, request::Result<Response>)>,
     /// Whether the loop has ended.
     closed: bool,
     /// Whether the runtime has ended.
@@ -92,7 +92,7 @@ struct Content {
 
 impl Mailbox {
     /// Adds replies, and leaves `replies` empty.
-    pub(super) fn deliver(&self, replies: &mut Vec<(Callback, request::Result<Reply>)>) {
+    pub(super) fn deliver(&self, replies: &mut Vec<(Callback, request::Result<Response>)>) {
         let mut content = lock(&self.content);
         if content.abandoned {
             drop(content);

@@ -231,9 +231,9 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
             self.shared.counters.log_depth.set(depth.unwrap_or_default());
         }
         output.blocked.into_iter().for_each(|token| self.waiting.blocked(token));
-        if !output.replies.is_empty() {
+        if !output.responses.is_empty() {
             let now = clock::monotonic();
-            for (token, reply) in output.replies {
+            for (token, reply) in output.responses {
                 self.waiting.reply(token, reply, now);
             }
             self.waiting.deliver();

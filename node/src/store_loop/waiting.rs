@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::RangeId;
-use store::command::request::{self, Reply, Request, RequestError, Token};
-use store::store::{AdminError, AdminReply};
+use store::command::request::{self, Request, RequestError, Response, Token};
+use store::store::{AdminError, AdminResponse};
 use tokio::sync::oneshot;
 
 use super::AdminCallError;
@@ -15,7 +15,7 @@ use super::requests::{Callback, Mailbox};
 use super::write_limit::WriteAnswers;
 
 /// Sends the answer to an administrator.
-pub(super) type Answered = oneshot::Sender<Result<AdminReply, AdminCallError>>;
+pub(super) type Answered = oneshot::Sender<Result<AdminResponse, AdminCallError>>;
 
 /// Clients and administrators that wait.
 pub(super) struct Waiting {
@@ -40,7 +40,7 @@ struct Client {
 struct Runtime {
     mailbox: Arc<Mailbox>,
     /// Replies that are not delivered yet.
-    replies: Vec<(Callback, request::Result<Reply>)>,
+    replies: Vec<(Callback, request::Result<Response>)>,
 }
 
 impl Waiting {
@@ -70,7 +70,7 @@ impl Waiting {
     }
 
     /// Takes the reply for a client. [`Waiting::deliver`] hands it over.
-    pub(super) fn reply(&mut self, token: Token, reply: request::Result<Reply>, now: Duration) {
+    pub(super) fn reply(&mut self, token: Token, reply: request::Result<Response>, now: Duration) {
         if let Some(Client { runtime, callback, is_counted, range, sent_at, .. }) = self.clients.remove(token)
         {
             if is_counted {
@@ -98,14 +98,14 @@ impl Waiting {
         std::mem::take(&mut self.answered)
     }
 
-    pub(super) fn answer_administrator(&mut self, token: Token, answer: Result<AdminReply, AdminError>) {
+    pub(super) fn answer_administrator(&mut self, token: Token, answer: Result<AdminResponse, AdminError>) {
         if let Some(answered) = self.administrators.remove(token) {
             // The caller may have gone away.
             let _ = answered.send(answer.map_err(AdminCallError::Refused));
         }
     }
 
-    fn hand_over(&mut self, runtime: usize, callback: Callback, reply: request::Result<Reply>) {
+    fn hand_over(&mut self, runtime: usize, callback: Callback, reply: request::Result<Response>) {
         if let Some(runtime) = self.runtimes.get_mut(runtime) {
             runtime.replies.push((callback, reply));
         }
@@ -157,7 +157,7 @@ mod tests {
         });
         waiting.blocked(token);
         waiting.blocked(token);
-        waiting.reply(token, Ok(Reply::Done), Duration::from_secs(2));
+        waiting.reply(token, Ok(Response::Done), Duration::from_secs(2));
         let WriteAnswers { count, executed, waited, ranges } = waiting.take_answered();
         assert_eq!((count, executed, waited, ranges), (1, 0, Duration::ZERO, vec![range]));
     }

@@ -10,7 +10,7 @@ use proto::peer::v1::fetch_request::Piece as ProtoPiece;
 use proto::peer::v1::snapshot_client::SnapshotClient;
 use proto::peer::v1::{Block, FetchRequest, Parts};
 use raft::NodeId;
-use store::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Piece};
+use store::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Piece};
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
@@ -122,13 +122,13 @@ async fn call_in_turn(
     all: &Semaphore,
     question: FetchRequest,
     request: ChunkRequest,
-) -> Option<ChunkReply> {
+) -> Option<ChunkResponse> {
     let turn = async { (source.turns.acquire().await, all.acquire().await) };
     let _turn = timeout(PATIENCE, turn).await.ok()?;
     timeout(PATIENCE, call(source.channel, question, request)).await.ok()?
 }
 
-async fn call(channel: Channel, question: FetchRequest, request: ChunkRequest) -> Option<ChunkReply> {
+async fn call(channel: Channel, question: FetchRequest, request: ChunkRequest) -> Option<ChunkResponse> {
     let mut client = SnapshotClient::new(channel).max_decoding_message_size(PEER_MESSAGE_BYTES);
     let response = client.fetch(question).await.ok()?.into_inner();
     let content = match response.chunk {
@@ -136,5 +136,5 @@ async fn call(channel: Channel, question: FetchRequest, request: ChunkRequest) -
         None => ChunkContent::Gone,
     };
     let ChunkRequest { range, id, piece } = request;
-    Some(ChunkReply { range, id, piece, content })
+    Some(ChunkResponse { range, id, piece, content })
 }

@@ -8,7 +8,7 @@ use storage::engine::{Batch, Cursor, Engine, View};
 use storage::key::{user_span, version};
 use store::command::effects::{Body, Effects, encode};
 use store::command::request::{Condition, Limits, Test, Write};
-use store::range::{Evaluated, Evaluator, Gaps, Overlay, RangeState, apply};
+use store::range::{Evaluated, Evaluator, Overlay, RangeState, TombstoneSpans, apply};
 use store::types::{ClusterVersion, MedianClock};
 use tempfile::TempDir;
 
@@ -56,7 +56,7 @@ fn a_transaction_that_has_read_absent_keys_commits_with_hardly_any_blocks() {
         state,
         overlay,
         engine: &engine,
-        gaps: &Gaps::new(1),
+        tombstone_spans: &TombstoneSpans::new(1),
         limits: &Limits::default(),
         system: None,
     };

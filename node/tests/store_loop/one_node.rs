@@ -10,7 +10,7 @@ use futures_util::future::try_join_all;
 use keys::Timestamp;
 use node::store_loop::{AdminCallError, InboxLimits, RequestSender};
 use raft::{ClusterId, NodeId};
-use store::command::request::{Reply, Request, RequestError, WriteOutcome};
+use store::command::request::{Request, RequestError, Response, WriteOutcome};
 use store::command::transaction::{Access, Keys, Priority};
 use store::store::{AdminError, AdminRequest};
 use store::types::ClusterVersion;
@@ -116,7 +116,7 @@ fn threads_share_the_ranges_while_these_are_split() {
                     while round == 0 || !is_over.get() {
                         round += 1;
                         let written = patiently(&requests, put(&key(writer), &value(round))).await;
-                        let Reply::Write(WriteOutcome::Written { timestamp, .. }) = written else {
+                        let Response::Write(WriteOutcome::Written { timestamp, .. }) = written else {
                             panic!("{written:?}")
                         };
                         assert!(std::mem::replace(&mut last, timestamp) < timestamp);
@@ -150,7 +150,7 @@ fn threads_share_the_ranges_while_these_are_split() {
 }
 
 /// Repeats a request while its range is being split or has no leader.
-async fn patiently(requests: &RequestSender, request: Request) -> Reply {
+async fn patiently(requests: &RequestSender, request: Request) -> Response {
     loop {
         match requests.call(request.clone()).await {
             Err(RequestError::Busy { .. } | RequestError::NoLeader | RequestError::NotLeader { .. }) => {

@@ -9,7 +9,7 @@ use raft::NodeId;
 use rustix::fs::{Advice, fadvise};
 use store::command::etcd::{self, Command};
 use store::command::request::{
-    Condition, Consistency, Operation, Query, Read, Reply, Request, Scan, Test, Write, WriteOutcome,
+    Condition, Consistency, Operation, Query, Read, Request, Response, Scan, Test, Write, WriteOutcome,
 };
 use store::types::ClusterVersion;
 use tempfile::TempDir;
@@ -121,7 +121,7 @@ fn bytes_read_by(name: &str) -> u64 {
     read_dir("/proc/self/task").unwrap().flatten().filter_map(|thread| bytes(&thread.path())).sum()
 }
 
-async fn call_evicted(node: &Node, data: &Path, request: Request) -> Reply {
+async fn call_evicted(node: &Node, data: &Path, request: Request) -> Response {
     evict(&data.join("engine"));
     node.requests.call(request).await.unwrap()
 }
@@ -146,7 +146,7 @@ async fn until_prefetched(
 fn spares_the_loop(
     put: fn(usize) -> Request,
     request: impl Fn(usize) -> Request,
-    is_right: fn(&Reply) -> bool,
+    is_right: fn(&Response) -> bool,
 ) {
     let data = on_disk();
     block_on(async {
@@ -172,20 +172,20 @@ fn conditions_are_prefetched_even_if_the_first_is_always_the_same() {
         Request::Write(Write { conditions: conditions.into(), operations, ..Write::default() })
     };
     spares_the_loop(native_put, write, |reply| {
-        matches!(reply, Reply::Write(WriteOutcome::ConditionFailed { index: 2, .. }))
+        matches!(reply, Response::Write(WriteOutcome::ConditionFailed { index: 2, .. }))
     });
 }
 
 #[test]
 fn deletes_are_prefetched() {
     spares_the_loop(native_put, delete, |reply| {
-        matches!(reply, Reply::Write(WriteOutcome::Written { deleted: 1, .. }))
+        matches!(reply, Response::Write(WriteOutcome::Written { deleted: 1, .. }))
     });
 }
 
 #[test]
 fn puts_of_etcd_are_prefetched() {
-    spares_the_loop(etcd_put, etcd_put, |reply| matches!(reply, Reply::Etcd(outcome) if outcome.is_ok()));
+    spares_the_loop(etcd_put, etcd_put, |reply| matches!(reply, Response::Etcd(outcome) if outcome.is_ok()));
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn scans_are_prefetched_in_both_directions() {
         spares_the_loop(
             native_put,
             scan,
-            |reply| matches!(reply, Reply::Page { page, .. } if !page.rows.is_empty()),
+            |reply| matches!(reply, Response::Page { page, .. } if !page.rows.is_empty()),
         );
     }
 }

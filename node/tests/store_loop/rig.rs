@@ -11,10 +11,10 @@ use node::rocks::EngineSettings;
 use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, Running, Summary, start};
 use raft::{ClusterId, DiskId, NodeId};
 use store::command::request::{
-    self, Consistency, Operation, Query, Read, Reply, Request, RequestError, Write,
+    self, Consistency, Operation, Query, Read, Request, RequestError, Response, Write,
 };
 use store::replica::{Compaction, Settings};
-use store::snapshot::{ChunkReply, ChunkRequest};
+use store::snapshot::{ChunkRequest, ChunkResponse};
 use store::snapshot_worker;
 use store::store::{AdminRequest, NodeEnvelope};
 use tempfile::TempDir;
@@ -149,9 +149,11 @@ pub fn get(key: &str) -> Request {
 }
 
 /// Returns the value in the answer to [`get`].
-pub fn found(reply: request::Result<Reply>) -> Option<String> {
+pub fn found(reply: request::Result<Response>) -> Option<String> {
     match reply {
-        Ok(Reply::Value { found, .. }) => found.map(|found| String::from_utf8(found.value.to_vec()).unwrap()),
+        Ok(Response::Value { found, .. }) => {
+            found.map(|found| String::from_utf8(found.value.to_vec()).unwrap())
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -274,7 +276,7 @@ async fn carry(handles: &Handles, from: usize, to: usize, sent: Sent) {
             let Some(content) = receiver.chunk(id(from), request.clone()).await else { return };
             let ChunkRequest { range, id: snapshot, piece } = request;
             if let Some(requests) = handle(from) {
-                requests.chunk_reply(id(to), ChunkReply { range, id: snapshot, piece, content });
+                requests.chunk_reply(id(to), ChunkResponse { range, id: snapshot, piece, content });
             }
         }
     }

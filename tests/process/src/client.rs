@@ -13,8 +13,8 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use sim::nodes::history::{Done, Outcome, timestamp};
 use store::command::request::{
-    Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
-    WriteOutcome,
+    Attempt, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Test,
+    Write, WriteOutcome,
 };
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
@@ -88,8 +88,8 @@ impl Client {
             let settles = matches!(asked, Request::Settle { .. });
             let answer = timeout(self.patience, ask(&mut self.nodes[node], asked)).await;
             match answer.unwrap_or(Err(Failure::Broken)) {
-                Ok(Reply::Settled(Some(outcome))) => return Outcome::Answered(Reply::Write(outcome)),
-                Ok(Reply::Settled(None)) => return refused(request, maybe, Kind::GivenUp(GivenUp {})),
+                Ok(Response::Settled(Some(outcome))) => return Outcome::Answered(Response::Write(outcome)),
+                Ok(Response::Settled(None)) => return refused(request, maybe, Kind::GivenUp(GivenUp {})),
                 Ok(reply) => return Outcome::Answered(reply),
                 Err(
                     Failure::NotSent
@@ -135,12 +135,12 @@ impl Client {
             state.seen = at;
         }
         match reply {
-            Reply::Session(session) => (state.session, state.number) = (Some(*session), 1),
-            Reply::Write(WriteOutcome::Written { .. }) => self.shared.written(),
-            Reply::Write(WriteOutcome::ConditionFailed { version, value, .. }) => {
+            Response::Session(session) => (state.session, state.number) = (Some(*session), 1),
+            Response::Write(WriteOutcome::Written { .. }) => self.shared.written(),
+            Response::Write(WriteOutcome::ConditionFailed { version, value, .. }) => {
                 (state.version, state.value) = (*version, value.clone().unwrap_or_default());
             }
-            Reply::Value { found: Some(found), .. } => {
+            Response::Value { found: Some(found), .. } => {
                 (state.version, state.value) = (found.version, found.value.clone());
             }
             _ => {}

@@ -16,7 +16,7 @@ use storage::engine::Engine;
 use storage::log_store::{LogReader, LogStore};
 use storage::memory::MemoryEngine;
 use store::command::effects::{Record, decode};
-use store::command::request::{Attempt, Consistency, Limits, Query, Read, Reply, Request, RequestError};
+use store::command::request::{Attempt, Consistency, Limits, Query, Read, Request, RequestError, Response};
 use store::range::{RangeState, apply, runs, state_hash};
 use store::replica::Settings;
 use store::types::ClusterVersion;
@@ -112,7 +112,7 @@ fn date_plain_gets(history: &mut [Done], model: &Model) {
     for done in in_order {
         if let Request::Read(Read { query: Query::Get { key }, consistency: Consistency::Latest }) =
             &done.request
-            && let Outcome::Answered(Reply::Value { timestamp, found }) = &mut done.outcome
+            && let Outcome::Answered(Response::Value { timestamp, found }) = &mut done.outcome
         {
             while let Some(first) = dated.first_entry().filter(|first| *first.key() < done.invoked) {
                 shown = shown.max(first.remove());

@@ -10,7 +10,7 @@ use proto::v1::kv_client::KvClient;
 use proto::v1::operation::Kind as AskedOperation;
 use storage::Ttl;
 use store::command::request::{
-    Attempt, Condition, Consistency, Operation, Page, Query, Reply, Request, Row, Test, Versioned, Write,
+    Attempt, Condition, Consistency, Operation, Page, Query, Request, Response, Row, Test, Versioned, Write,
     WriteOutcome,
 };
 use tonic::transport::Channel;
@@ -51,7 +51,7 @@ impl From<Status> for Failure {
 }
 
 /// Sends a request to a node.
-pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<Reply, Failure> {
+pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<Response, Failure> {
     Ok(match request {
         Request::Read(read) => {
             let consistency = Some(consistency(read.consistency));
@@ -67,7 +67,7 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
                         version: Timestamp(found.version),
                         ttl,
                     });
-                    Reply::Value { timestamp: Timestamp(reply.timestamp), found }
+                    Response::Value { timestamp: Timestamp(reply.timestamp), found }
                 }
                 Query::Scan(scan) => {
                     let request = v1::ScanRequest {
@@ -87,20 +87,20 @@ pub(crate) async fn ask(kv: &mut KvClient<Channel>, request: Request) -> Result<
                         ttl: ttl(row.ttl_millis),
                     };
                     let page = Page { rows: reply.rows.into_iter().map(row).collect(), resume: reply.resume };
-                    Reply::Page { timestamp: Timestamp(reply.timestamp), page }
+                    Response::Page { timestamp: Timestamp(reply.timestamp), page }
                 }
                 query @ Query::Changes(_) => panic!("clients cannot send {query:?}"),
             }
         }
-        Request::Write(write) => Reply::Write(outcome(kv.write(wire_write(write)).await?.into_inner())),
+        Request::Write(write) => Response::Write(outcome(kv.write(wire_write(write)).await?.into_inner())),
         Request::OpenSession => {
             let reply = kv.open_session(v1::OpenSessionRequest::default()).await?.into_inner();
-            Reply::Session(Timestamp(reply.session))
+            Response::Session(Timestamp(reply.session))
         }
         Request::Settle { attempt, key } => {
             let settle =
                 v1::SettleRequest { attempt: Some(wire_attempt(attempt)), key, keyspace: String::new() };
-            Reply::Settled(kv.settle(settle).await?.into_inner().answer.map(outcome))
+            Response::Settled(kv.settle(settle).await?.into_inner().answer.map(outcome))
         }
         request => panic!("clients cannot send {request:?}"),
     })

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use keys::{LOWEST_KEY, Timestamp};
 use storage::log_store::LogStore;
 use store::command::request::{
-    Consistency, Operation, Query, Read, Reply, Request, RequestError, Result as Answer, Token, Write,
+    Consistency, Operation, Query, Read, Request, RequestError, Response, Result as Answer, Token, Write,
     WriteOutcome,
 };
 use store::replica::Now;
@@ -18,7 +18,7 @@ use sim::nodes::check::ensure;
 use sim::nodes::host::{Disk, NodeStore};
 
 /// How many heartbeats a request may take, including the first elections.
-const PATIENCE: u64 = 2_000;
+const TIMEOUT_HEARTBEATS: u64 = 2_000;
 
 struct Cluster {
     nodes: BTreeMap<u64, (Disk, NodeStore)>,
@@ -41,7 +41,7 @@ pub(crate) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
         let key = range.start.max(Bytes::from_static(LOWEST_KEY));
         let operations = vec![Operation::Put { key: key.clone(), value: "new".into() }];
         let written = cluster.call(&Request::Write(Write { operations, ..Write::default() }))?;
-        let is_later = matches!(written, Ok(Reply::Write(WriteOutcome::Written { timestamp, .. })) if timestamp > opening);
+        let is_later = matches!(written, Ok(Response::Write(WriteOutcome::Written { timestamp, .. })) if timestamp > opening);
         ensure(is_later, "a recovered range takes writes", || format!("{key:?}: {written:?}"))?;
         let consistency = Consistency::Snapshot(opening.previous());
         let read = cluster.call(&Request::Read(Read { query: Query::Get { key }, consistency }))?;
@@ -53,15 +53,15 @@ pub(crate) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
 
 impl Cluster {
     /// Sends a request to one node after the other, until it is served.
-    fn call(&mut self, request: &Request) -> Result<Answer<Reply>, Violation> {
+    fn call(&mut self, request: &Request) -> Result<Answer<Response>, Violation> {
         let first = Token(self.tokens + 1);
-        for round in 0..PATIENCE {
+        for round in 0..TIMEOUT_HEARTBEATS {
             self.tokens += 1;
             let at = round as usize % self.nodes.len();
             if let Some((_, store)) = self.nodes.values_mut().nth(at) {
                 store.request(self.now, Token(self.tokens), request.clone());
             }
-            let is_served = |(token, answer): &(Token, Answer<Reply>)| {
+            let is_served = |(token, answer): &(Token, Answer<Response>)| {
                 *token >= first && matches!(answer, Ok(_) | Err(RequestError::TooOld { .. }))
             };
             if let Some((_, answer)) = self.beat()?.into_iter().find(is_served) {
@@ -71,10 +71,10 @@ impl Cluster {
         Err(Violation::new("a recovered cluster serves", format!("{request:?}")))
     }
 
-    /// Lets a heartbeat pass, and does all work that follows at once. Returns the replies.
-    fn beat(&mut self) -> Result<Vec<(Token, Answer<Reply>)>, Violation> {
+    /// Lets a heartbeat pass, and does all work that follows at once. Returns the responses.
+    fn beat(&mut self) -> Result<Vec<(Token, Answer<Response>)>, Violation> {
         self.now.time = self.now.time + self.heartbeat;
-        let (now, mut replies) = (self.now, Vec::new());
+        let (now, mut responses) = (self.now, Vec::new());
         let mut due: VecDeque<_> = self.nodes.keys().map(|node| (*node, None)).collect();
         while let Some((node, envelope)) = due.pop_front() {
             let Some((disk, store)) = self.nodes.get_mut(&node) else { continue };
@@ -85,13 +85,13 @@ impl Cluster {
             while let Some(output) = store.poll_output(now, &mut Alone) {
                 output.fault.map_or(Ok(()), Err).map_err(failed)?;
                 due.extend(output.envelopes.into_iter().map(|of| (of.envelope.header.to.node.0, Some(of))));
-                replies.extend(output.replies);
+                responses.extend(output.responses);
                 if let Some((seq, batch)) = output.log {
                     disk.log.write(&batch).map_err(failed)?;
                     store.log_persisted(now, seq);
                 }
             }
         }
-        Ok(replies)
+        Ok(responses)
     }
 }

@@ -54,7 +54,8 @@ pub enum Tag {
     User = 0x40,
     /// Reserved for indexes.
     Index = 0x50,
-    /// Reserved for etcd domains. A founding collects the rows of the etcd keyspace here, and removes them at its end.
+    /// Reserved for etcd domains. A restore or a recovery collects the rows of the etcd keyspace here, and removes them
+    /// at its end.
     Etcd = 0x60,
 }
 

@@ -1,7 +1,7 @@
 //! What clients ask for, what the log holds, and what nodes tell each other, with the encodings.
 //!
 //! ```text
-//!   request      requests, replies and errors
+//!   request      requests, responses and errors
 //!   effects      the effects of a command, as stored in the log
 //!   etcd         requests and effects of etcd's API
 //!   transaction  locks, commits, and the messages of two-phase commit

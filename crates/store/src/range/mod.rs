@@ -1,7 +1,7 @@
 //! One range as a deterministic state machine, independent of Raft: log indexes and terms come from the caller.
 //!
 //! ```text
-//! leader:   Write ─► evaluate ──(applied state + overlay)──► effects ─► log      or an immediate reply
+//! leader:   Write ─► evaluate ──(applied state + overlay)──► effects ─► log      or an immediate response
 //! everyone: log ─► apply ─► one batch with the applied position, and the typed changes of keys
 //! readers:  view ─► read at a timestamp
 //! ```
@@ -17,11 +17,11 @@ mod error;
 pub mod etcd;
 mod evaluate;
 mod flushed;
-mod founding;
 mod kind;
 mod leases;
 mod merge;
 mod mvcc;
+mod new_cluster;
 mod overlay;
 mod recent;
 mod split;
@@ -34,15 +34,15 @@ pub use error::{RangeError, StateError};
 pub(crate) use evaluate::Voted;
 pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
 pub use flushed::{applied_in, flushed_applied};
-pub use founding::{NewCluster, NewRange};
 pub use kind::RangeKind;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
-pub use mvcc::gaps::{GapView, Gaps};
 pub use mvcc::hash::state_hash;
 pub(crate) use mvcc::histogram::Histogram;
 pub(crate) use mvcc::middle::middle_key;
 pub(crate) use mvcc::size_scan::SizeScan;
+pub use mvcc::tombstones::{SkippingView, TombstoneSpans};
 pub use mvcc::{gc, read};
+pub use new_cluster::{NewCluster, NewRange};
 pub use overlay::Overlay;
 pub(crate) use recent::RecentChanges;
 pub use split::{FIRST_USER_RANGE, runs};

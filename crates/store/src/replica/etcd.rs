@@ -4,15 +4,16 @@ use keys::Timestamp;
 use raft::Time;
 use storage::engine::{Engine, View};
 
-use super::context::{Context, Outbox};
+use super::context::Context;
 use super::error::StoreFault;
-use super::requests::{Awaits, HeldReply, Refused, Waiting};
+use super::outbox::Outbox;
+use super::requests::{Awaits, HeldResponse, Refused, Waiting};
 use super::settings::Settings;
 use super::{Replica, SHORT_MILLIS};
 use crate::command::etcd::{Answer, Command, Revision, Revisions, Update};
-use crate::command::request::{Reply, RequestError, Requester, Token};
+use crate::command::request::{RequestError, Requester, Response, Token};
 use crate::mutant::{Mutant, planted};
-use crate::range::GapView;
+use crate::range::SkippingView;
 use crate::range::etcd::{Reader, sweep};
 use crate::range::gc::Ages;
 use crate::types::LeaseName;
@@ -47,7 +48,7 @@ impl EtcdGc {
 }
 
 impl Replica {
-    /// Evaluates a command, and proposes its effects or replies once that is safe.
+    /// Evaluates a command, and proposes its effects or responds once that is safe.
     pub(super) fn run_etcd<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -66,23 +67,23 @@ impl Replica {
             if let (true, Ok(response)) = (is_about_time, &mut outcome) {
                 self.read_timers(context.now.time, &mut response.answer);
             }
-            let reply = Reply::Etcd(Box::new(outcome));
+            let response = Response::Etcd(Box::new(outcome));
             if needs_space {
                 self.check_space(context)?;
             }
             if proposal.is_some() {
-                if !self.pending.has_room_for(&reply, context.settings) {
+                if !self.pending.has_room_for(&response, context.settings) {
                     let what = "too many results of writes are waiting to be returned";
                     return Err(RequestError::Busy { what, delay_millis: SHORT_MILLIS }.into());
                 }
-                return self.propose(context, proposal, Some(Awaits::Reply(token, Box::new(reply))));
+                return self.propose(context, proposal, Some(Awaits::Response(token, Box::new(response))));
             }
             if planted(Mutant::HeaderUncommitted) {
-                out.reply(token, reply);
+                out.respond(token, response);
                 return Ok(());
             }
             let on = self.group.raft().last_position().index;
-            Ok(self.confirm(context, Waiting::Reply(HeldReply { token, reply: Ok(reply), on }))?)
+            Ok(self.confirm(context, Waiting::Response(HeldResponse { token, response: Ok(response), on }))?)
         }))
     }
 
@@ -149,7 +150,7 @@ impl Replica {
             self.etcd_gc.swept = threshold;
         }
         if !batch.is_empty() {
-            out.removals += batch.changes.len();
+            out.applied.removals += batch.changes.len();
             context.engine.write(batch)?;
         }
         Ok(())
@@ -159,8 +160,8 @@ impl Replica {
     pub(crate) fn etcd_reader<E: Engine>(
         &self,
         engine: &E,
-    ) -> Result<Reader<GapView<E::View>>, RequestError> {
+    ) -> Result<Reader<SkippingView<E::View>>, RequestError> {
         self.check_readable(planted(Mutant::ViewDuringInstall))?;
-        Ok(Reader::new(self.gaps.lend(engine.view()), self.state.etcd().revisions()))
+        Ok(Reader::new(self.tombstone_spans.lend(engine.view()), self.state.etcd().revisions()))
     }
 }

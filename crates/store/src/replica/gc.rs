@@ -8,8 +8,9 @@ use keys::Timestamp;
 use raft::{Configuration, Time};
 use storage::engine::{Engine, View};
 
-use super::context::{Context, Outbox};
+use super::context::Context;
 use super::error::StoreFault;
+use super::outbox::Outbox;
 use super::reshape::Size;
 use super::settings::Settings;
 use super::sweeping::{Changes, SweepPriority, SweepProgress, Sweeping};
@@ -157,7 +158,7 @@ impl Gc {
         let mut step = gc_batch(&context.engine.view().in_passing(), &span, &from, threshold, budget)?;
         let goes_on = self.sweeping.stepped(now, &mut step);
         if !step.batch.is_empty() {
-            out.removals += step.batch.changes.len();
+            out.applied.removals += step.batch.changes.len();
             size.swept(&step)?;
             context.engine.write(step.batch)?;
         }

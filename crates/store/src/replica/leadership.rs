@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use raft::{Configuration, FollowerState, LogIndex, NodeId, Status, Target, Term, Time};
 
 use super::Replica;
-use super::context::{Context, Outbox};
+use super::context::Context;
 use super::error::SHORT_MILLIS;
 use super::leases::{Expiry, KeepAlives, Timers};
 use super::oracle::Timestamps;
+use super::outbox::Outbox;
 use super::peers::Now;
 use super::requests::Polls;
 use super::reshape::{Describing, LoadSplitter, MergeAttempt};

@@ -2,7 +2,7 @@
 //! TiKV calls this a peer.
 //!
 //! ```text
-//! request ─► evaluate ─► Raft::propose ─► (log, network) ─► apply ─► reply
+//! request ─► evaluate ─► Raft::propose ─► (log, network) ─► apply ─► response
 //! read    ─► Raft::read_index ─────────► (leader) ───────► read at the applied timestamp
 //! ```
 //!
@@ -39,6 +39,7 @@ mod leadership;
 mod leases;
 mod liveness;
 mod oracle;
+mod outbox;
 mod overdraft;
 mod pause;
 mod peers;
@@ -52,12 +53,13 @@ mod tick;
 mod txn;
 mod version;
 
-pub use context::{Context, Outbox, SnapshotEvent};
+pub use context::{Context, SnapshotEvent};
 pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
 pub(crate) use home::has_proved_fit;
 pub(crate) use key_owners::KeyOwners;
-pub(crate) use oracle::Spares;
+pub(crate) use oracle::Prefetched;
+pub use outbox::Outbox;
 pub use pause::Pause;
 pub(crate) use peers::Report;
 pub use peers::{MAX_SKEW, Now, Peers};
@@ -86,7 +88,7 @@ use self::reshape::Size;
 use self::snapshots::Snapshots;
 use crate::command::request::Token;
 use crate::mutant;
-use crate::range::{self, AppliedEntries, Gaps, RangeState, RecentChanges};
+use crate::range::{self, AppliedEntries, RangeState, RecentChanges, TombstoneSpans};
 
 /// One range on one node.
 #[derive(Debug)]
@@ -96,7 +98,7 @@ pub struct Replica {
     leadership: Option<Leadership>,
     pending: Pending,
     recent: RecentChanges,
-    gaps: Gaps,
+    tombstone_spans: TombstoneSpans,
     timers: Timers,
     inquiry: Inquiry,
     quiescence: Quiescence,
@@ -127,7 +129,7 @@ impl Replica {
             leadership: None,
             pending: Pending::new(settings),
             recent: RecentChanges::after(&state),
-            gaps: Gaps::new(settings.gap_keys),
+            tombstone_spans: TombstoneSpans::new(settings.tombstone_span_keys),
             timers: Timers::start(&state, now.time),
             inquiry: Inquiry::default(),
             // After a start, the store wakes the user ranges in turn.
@@ -236,7 +238,7 @@ impl Replica {
         self.group.log_persisted(now.time, seq);
     }
 
-    /// Changes the members. The result follows in [`Outbox::changes`].
+    /// Changes the members. The result follows in the [`Outbox`].
     ///
     /// # Errors
     /// The change was refused, and nothing was done.
@@ -276,10 +278,10 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<bool, StoreFault> {
-        self.gaps.survey(context.engine, context.settings.sweep_versions)?;
+        self.tombstone_spans.survey(context.engine, context.settings.sweep_versions)?;
         self.serve_late_reads(context, out)?;
-        let before = out.applied_bytes;
-        while out.applied_bytes - before < context.settings.raft.apply_bytes {
+        let before = out.applied.bytes;
+        while out.applied.bytes - before < context.settings.raft.apply_bytes {
             self.follow_role(context, out);
             self.snapshots.report_installed(
                 self.state.range(),
@@ -297,7 +299,7 @@ impl Replica {
                 self.wake_waiters(out);
                 self.share_cache(context);
                 self.ask_for_timers(context, out);
-                return Ok(!self.pending.has_late_reads() && !self.gaps.is_survey_due());
+                return Ok(!self.pending.has_late_reads() && !self.tombstone_spans.is_survey_due());
             };
             self.perform(context, *output, out)?;
         }
@@ -311,10 +313,12 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let (now, range) = (context.now.time, self.state.range());
-        out.messages.extend(output.messages.into_iter().filter(|message| !self.is_premature(message)));
+        out.network
+            .messages
+            .extend(output.messages.into_iter().filter(|message| !self.is_premature(message)));
         if let Some(write) = output.write {
-            out.writes.push((range, write.seq));
-            out.items.push(LogItem::Write(range, write));
+            out.log.writes.push((range, write.seq));
+            out.log.items.push(LogItem::Write(range, write));
         }
         for run in range::runs(&output.apply) {
             self.apply(context, run, out)?;
@@ -323,7 +327,7 @@ impl Replica {
             if self.is_urgent(now, &read) {
                 self.read_log(context, read)?;
             } else {
-                out.patient_reads.push((range, read));
+                out.scheduler.catch_up_reads.push((range, read));
             }
         }
         for read in output.reads {
@@ -334,7 +338,7 @@ impl Replica {
         }
         for result in output.changes {
             if let Some(token) = self.group.change_ended(&result) {
-                out.changes.push((token, result));
+                out.clients.member_changes.push((token, result));
             }
         }
         if !output.snapshots_wanted.is_empty() {
@@ -387,7 +391,7 @@ impl Replica {
         }
     }
 
-    /// Applies entries in one batch that includes the applied position, then replies to the waiting clients.
+    /// Applies entries in one batch that includes the applied position, then responds to the waiting clients.
     fn apply<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -405,29 +409,29 @@ impl Replica {
             self.absorb(context, right, &mut applied.batch, out)?;
         }
         let was_reshaped = shape != (self.state.descriptor().epoch, self.state.is_frozen());
-        out.described.append(&mut applied.described);
+        out.ranges.described.append(&mut applied.described);
         if self.state.applied().last_write > last_write
             || applied.commands.iter().any(|command| command.outcome.is_some())
         {
             self.quiescence.wrote(context.now.time);
         }
         let changes_members = |entry: &Entry| matches!(entry.payload, raft::Payload::Configuration(_));
-        out.access_changed |=
+        out.applied.access_changed |=
             self.state.policy().version != policy || policy.0 > 0 && entries.iter().any(changes_members);
-        out.applied_effort += self.gc.applied(context, self.state.applied().timestamp, &applied.changes);
-        out.applied_effort += applied.etcd_effort;
+        out.applied.effort += self.gc.applied(context, self.state.applied().timestamp, &applied.changes);
+        out.applied.effort += applied.etcd_effort;
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         self.note_changes(context, &applied, was_reshaped, out);
-        self.gaps.applied(&applied.batch);
+        self.tombstone_spans.applied(&applied.batch);
         let (torn, batch) = mutant::tear(applied.batch);
         torn.map(|torn| context.engine.write(torn)).transpose()?;
         context.engine.write(batch)?;
         for entry in entries {
             self.log_size.add(entry.index, entry.size());
-            out.applied_bytes += entry.size();
+            out.applied.bytes += entry.size();
         }
-        out.applied_entries += entries.len();
+        out.applied.entries += entries.len();
         let index = self.state.applied().position.index;
         self.group.applied(context.now.time, index);
         self.overlay_applied(index);

@@ -38,7 +38,7 @@ pub struct Settings {
     /// The limit of waiting requests of one range, for each kind of request.
     pub waiting: usize,
     /// The limit of data that is read for one output. Further reads wait for the next output.
-    pub answer_bytes: usize,
+    pub response_bytes: usize,
     /// The memory for the keys of recent changes, which all ranges share. Watches that are further behind have to scan.
     pub recent_bytes: usize,
     /// The rate at which followers that are behind are sent old entries, which rises with what clients write. If
@@ -46,13 +46,13 @@ pub struct Settings {
     pub catch_up_bytes_per_second: Option<u64>,
     /// The disk space to keep free. With less, the node reports that it is low on space.
     pub reserve_bytes: u64,
-    /// How many versions a step of a sweep examines, or one of a prescan or a survey of gaps. Large versions
+    /// How many versions a step of a sweep examines, or one of a prescan or a survey of tombstone spans. Large versions
     /// count as several. The steps that writers pay for are larger.
     pub sweep_versions: usize,
     /// The minimum pause between two steps of a sweep that writers have not paid for.
     pub sweep_pause: Duration,
     /// Once a scan has passed this many deleted keys in a row, later ones skip them.
-    pub gap_keys: usize,
+    pub tombstone_span_keys: usize,
     /// A range is split when its keys and values, including old versions, are larger than this. 0: never.
     pub split_bytes: u64,
     /// A user range is split when its leader keeps getting this many requests. 0: never.
@@ -109,13 +109,13 @@ impl Default for Settings {
             session_expiry: Duration::from_secs(3_600),
             maintenance_interval: Duration::from_secs(1),
             waiting: 65_536,
-            answer_bytes: 4 << 20,
+            response_bytes: 4 << 20,
             recent_bytes: 32 << 20,
             catch_up_bytes_per_second: None,
             reserve_bytes: 64 << 20,
             sweep_versions: 500,
             sweep_pause: Duration::from_millis(10),
-            gap_keys: 32,
+            tombstone_span_keys: 32,
             split_bytes: 512 << 20,
             split_requests_per_second: 10_000,
             spread_ranges: 1_024,

@@ -56,7 +56,7 @@ pub struct ReplicaStatus {
     pub serves_writes: bool,
     /// The number of clients that wait for a write.
     pub waiting_writes: usize,
-    /// The number of waiting reads and replies.
+    /// The number of waiting reads and responses.
     pub waiting_reads: usize,
     /// An upper bound for the staleness of reads on this replica, if known.
     pub staleness: Option<Duration>,

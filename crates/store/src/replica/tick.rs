@@ -5,9 +5,10 @@ use raft::{FollowerStatus, LogIndex, Time};
 use storage::engine::Engine;
 
 use super::Replica;
-use super::context::{Context, Outbox, SnapshotEvent};
+use super::context::{Context, SnapshotEvent};
 use super::error::StoreFault;
 use super::oracle::Job;
+use super::outbox::Outbox;
 use super::sweeping::{SweepPriority, SweepProgress};
 use crate::command::effects::SessionUse;
 use crate::mutant::{Mutant, planted};
@@ -95,7 +96,7 @@ impl Replica {
             .gc
             .sweep_priority(&self.state)
             .max(self.has_etcd_garbage().then_some(SweepPriority::Garbage));
-        out.sweeps.extend(priority.map(|priority| (self.state.range(), priority)));
+        out.scheduler.sweeps.extend(priority.map(|priority| (self.state.range(), priority)));
         self.compact(context, out)
     }
 
@@ -126,7 +127,7 @@ impl Replica {
     ) -> Result<(), StoreFault> {
         self.measure(context, out)?;
         if let Some(system) = context.system {
-            out.session_uses.extend(self.state.unreported(system.state()));
+            out.scheduler.session_uses.extend(self.state.unreported(system.state()));
         }
         if self.next_maintenance(context)?.is_some() {
             self.queue(Job::Maintenance, out);

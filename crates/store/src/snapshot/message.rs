@@ -45,9 +45,9 @@ pub enum Piece {
     },
 }
 
-/// The reply to a [`ChunkRequest`].
+/// The response to a [`ChunkRequest`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ChunkReply {
+pub struct ChunkResponse {
     /// The range.
     pub range: RangeId,
     /// The snapshot.
@@ -58,15 +58,15 @@ pub struct ChunkReply {
     pub content: ChunkContent,
 }
 
-impl ChunkReply {
-    /// Creates the reply for a snapshot that this node does not have.
+impl ChunkResponse {
+    /// Creates the response for a snapshot that this node does not have.
     #[must_use]
     pub fn gone(ChunkRequest { range, id, piece }: ChunkRequest) -> Self {
         Self { range, id, piece, content: ChunkContent::Gone }
     }
 }
 
-/// The content of a reply.
+/// The content of a response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ChunkContent {
     /// The requested piece.

@@ -14,16 +14,15 @@
 //! ```text
 //! start        convert_intent and finish_intent if the log has an intent, then Snapshots::new
 //! wanted       reusable(base), or else export(view, meta); then offered(to, id)
-//! request      serve, and send the reply; if it is Gone, make and offer another snapshot
+//! request      serve, and send the response; if it is Gone, make and offer another snapshot
 //! unwanted     withdraw(to)
 //! log cut      log_compacted(base)
 //! export due   export_step(budget)
 //!
-//! fetch        fetch; after on_reply, on_offer, tick: receive_step(budget, free) while it is Busy; send take_requests()
-//! received     end_install if it is not needed, otherwise write Install::intent to the log
-//! intent       once durable: intent_persisted, then Install::step until it returns the state of the range
-//! log reset    once durable: log_reset_persisted, end_install
-//! caught up    clear_leftovers
+//! fetch        fetch; after on_response, on_offer, tick: receive_step(budget, free) while it is Busy; send
+//! take_requests() received     end_install if it is not needed, otherwise write Install::intent to the log intent
+//! once durable: intent_persisted, then Install::step until it returns the state of the range log reset    once
+//! durable: log_reset_persisted, end_install caught up    clear_leftovers
 //! ```
 //!
 //! Version 0.1.0 expects the complete list of tables before it fetches the first one, and uses a slower hash. Snapshots
@@ -49,7 +48,7 @@ pub(crate) mod tests;
 pub use head::Head;
 pub use install::{Install, InstallError, Stage, finish_intent};
 pub use manifest::Manifest;
-pub use message::{ChunkContent, ChunkReply, ChunkRequest, Piece};
+pub use message::{ChunkContent, ChunkRequest, ChunkResponse, Piece};
 pub use receipt::{Arrived, Failure};
 pub use released::{ReadFile, convert_intent};
 pub use replica::{Receiving, Snapshots};

@@ -14,7 +14,7 @@ use super::fetching::{Assembled, Fetching};
 use super::head::Head;
 use super::listing::{Listed, Listing};
 use super::manifest::ManifestError;
-use super::message::{ChunkContent, ChunkReply, ChunkRequest, Piece};
+use super::message::{ChunkContent, ChunkRequest, ChunkResponse, Piece};
 use super::staging::{Staged, Staging};
 use crate::mutant::{Mutant, planted};
 
@@ -162,12 +162,12 @@ impl<E: Engine> Receipt<E> {
         }
     }
 
-    /// Takes a reply. Damaged pieces, and pieces that were not requested, are dropped.
-    pub(super) fn on_reply(&mut self, from: NodeId, reply: ChunkReply) {
-        if from != self.from() || reply.id != self.id() || reply.range != self.range {
+    /// Takes a response. Damaged pieces, and pieces that were not requested, are dropped.
+    pub(super) fn on_response(&mut self, from: NodeId, response: ChunkResponse) {
+        if from != self.from() || response.id != self.id() || response.range != self.range {
             return;
         }
-        let (data, total) = match reply.content {
+        let (data, total) = match response.content {
             ChunkContent::Gone => {
                 self.failed = Some(Failure::Gone);
                 return;
@@ -175,7 +175,7 @@ impl<E: Engine> Receipt<E> {
             ChunkContent::Chunk { data, crc, .. } if crc32fast::hash(&data) != crc => return,
             ChunkContent::Chunk { data, total, .. } => (data, total),
         };
-        let arrived = match (reply.piece, &mut self.begun) {
+        let arrived = match (response.piece, &mut self.begun) {
             (Piece::List { offset }, _) => match self.listing.on_chunk(offset, &data, total) {
                 Ok(arrived) => arrived,
                 Err(failure) => {
@@ -201,10 +201,10 @@ impl<E: Engine> Receipt<E> {
 
     /// Advances the timeouts by one tick, and requests late pieces again.
     pub(super) fn tick(&mut self, settings: &Settings) {
-        let patience = settings.resend_ticks.saturating_mul(if self.was_late { SLOW_LINK_FACTOR } else { 1 });
+        let timeout = settings.resend_ticks.saturating_mul(if self.was_late { SLOW_LINK_FACTOR } else { 1 });
         let mut late = |age: &mut u32| {
             *age += 1;
-            let late = *age >= patience;
+            let late = *age >= timeout;
             if late {
                 *age = 0;
             }

@@ -5,7 +5,7 @@ use storage::engine::{Engine, EngineError};
 
 use super::head::Head;
 use super::install::{Install, Stage};
-use super::message::{ChunkContent, ChunkReply, ChunkRequest};
+use super::message::{ChunkContent, ChunkRequest, ChunkResponse};
 use super::outgoing::Outgoing;
 use super::receipt::{Arrived, Failure, Progress, Receipt};
 use super::source::{Format, Served, Source};
@@ -150,12 +150,16 @@ impl<E: Engine> Snapshots<E> {
         self.outgoing.log_compacted(base);
     }
 
-    /// Answers a request, or returns `None` if the piece does not exist yet. If the reply is [`ChunkContent::Gone`],
+    /// Answers a request, or returns `None` if the piece does not exist yet. If the response is [`ChunkContent::Gone`],
     /// the node needs an offer of another snapshot.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
-    pub fn serve(&mut self, from: NodeId, request: &ChunkRequest) -> Result<Option<ChunkReply>, EngineError> {
+    pub fn serve(
+        &mut self,
+        from: NodeId,
+        request: &ChunkRequest,
+    ) -> Result<Option<ChunkResponse>, EngineError> {
         let ChunkRequest { range, id, piece } = request.clone();
         let content = match self.outgoing.read(from, id, &piece)? {
             Served::Later => return Ok(None),
@@ -164,7 +168,7 @@ impl<E: Engine> Snapshots<E> {
         if let ChunkContent::Chunk { data, .. } = &content {
             self.moved += data.len() as u64;
         }
-        Ok(Some(ChunkReply { range, id, piece, content }))
+        Ok(Some(ChunkResponse { range, id, piece, content }))
     }
 
     // ---- receiving ------------------------------------------------------------------------------------
@@ -182,13 +186,13 @@ impl<E: Engine> Snapshots<E> {
         self.receipt.as_ref().map(Receipt::arrived)
     }
 
-    /// Takes a reply. Call [`Snapshots::receive_step`] afterwards.
-    pub fn on_reply(&mut self, from: NodeId, reply: ChunkReply) {
-        if let ChunkContent::Chunk { data, .. } = &reply.content {
+    /// Takes a response. Call [`Snapshots::receive_step`] afterwards.
+    pub fn on_response(&mut self, from: NodeId, response: ChunkResponse) {
+        if let ChunkContent::Chunk { data, .. } = &response.content {
             self.moved += data.len() as u64;
         }
         if let Some(receipt) = &mut self.receipt {
-            receipt.on_reply(from, reply);
+            receipt.on_response(from, response);
         }
     }
 

@@ -203,7 +203,7 @@ impl<V: View> Source<V> {
                 let start = u64::from(*block) * u64::from(self.head.block_bytes);
                 let end = (start + u64::from(self.head.block_bytes)).min(total);
                 if end == total {
-                    // The table is rarely needed again: only if this reply is lost, or for another receiver.
+                    // The table is rarely needed again: only if this response is lost, or for another receiver.
                     self.forget(table);
                 }
                 (start < end).then(|| content.bytes().slice(start as usize..end as usize))

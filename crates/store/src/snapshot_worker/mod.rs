@@ -41,7 +41,7 @@ use crate::range::RangeKind;
 use crate::replica::StoreFault;
 use crate::snapshot::allowance::Allowance;
 use crate::snapshot::pace::{Load, Pace, Urgency};
-use crate::snapshot::{self, ChunkReply, ChunkRequest, Snapshots};
+use crate::snapshot::{self, ChunkRequest, ChunkResponse, Snapshots};
 use crate::store::StoreCall;
 use crate::types::ClusterVersion;
 
@@ -92,8 +92,8 @@ impl Default for Settings {
 pub enum ChunkMessage {
     /// A request for a piece of a snapshot.
     Request(ChunkRequest),
-    /// The reply to a request.
-    Reply(ChunkReply),
+    /// The response to a request.
+    Response(ChunkResponse),
 }
 
 /// Work for the caller, in order.
@@ -244,16 +244,16 @@ impl<E: Engine> SnapshotWorker<E> {
                 })
             }
             ChunkMessage::Request(request) => {
-                self.output.messages.push((from, ChunkMessage::Reply(ChunkReply::gone(request))));
+                self.output.messages.push((from, ChunkMessage::Response(ChunkResponse::gone(request))));
                 Ok(())
             }
-            ChunkMessage::Reply(reply) if self.ranges.contains_key(&reply.range) => {
-                self.with(reply.range, |of_range, around| {
-                    of_range.reply(from, reply, around);
+            ChunkMessage::Response(response) if self.ranges.contains_key(&response.range) => {
+                self.with(response.range, |of_range, around| {
+                    of_range.take_response(from, response, around);
                     Ok(())
                 })
             }
-            ChunkMessage::Reply(_) => Ok(()),
+            ChunkMessage::Response(_) => Ok(()),
         }
     }
 

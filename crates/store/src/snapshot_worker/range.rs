@@ -11,7 +11,7 @@ use crate::range::{RangeState, applied_in};
 use crate::replica::{History, StoreFault};
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::{
-    Arrived, ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Piece, Receiving, Snapshots, Stage,
+    Arrived, ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Piece, Receiving, Snapshots, Stage,
 };
 use crate::store::StoreCall;
 
@@ -175,11 +175,16 @@ impl<E: Engine> RangeSnapshots<E> {
         self.requests.push_back((from, request));
     }
 
-    pub(super) fn reply(&mut self, from: NodeId, reply: ChunkReply, around: &mut Surroundings<'_, E>) {
-        if let ChunkContent::Chunk { data, .. } = &reply.content {
+    pub(super) fn take_response(
+        &mut self,
+        from: NodeId,
+        response: ChunkResponse,
+        around: &mut Surroundings<'_, E>,
+    ) {
+        if let ChunkContent::Chunk { data, .. } = &response.content {
             around.counters.received_bytes += data.len() as u64;
         }
-        self.snapshots.on_reply(from, reply);
+        self.snapshots.on_response(from, response);
     }
 
     pub(super) fn tick(&mut self, around: &mut Surroundings<'_, E>) -> Result<(), StoreFault> {
@@ -286,11 +291,11 @@ impl<E: Engine> RangeSnapshots<E> {
         while served < budget
             && let Some((from, request)) = self.requests.pop_front()
         {
-            let Some(reply) = self.snapshots.serve(from, &request)? else {
+            let Some(response) = self.snapshots.serve(from, &request)? else {
                 later.push_back((from, request));
                 continue;
             };
-            match &reply.content {
+            match &response.content {
                 ChunkContent::Chunk { data, .. } => {
                     around.counters.sent_bytes += data.len() as u64;
                     served += data.len().max(1) as u64;
@@ -304,7 +309,7 @@ impl<E: Engine> RangeSnapshots<E> {
                     }
                 }
             }
-            around.output.messages.push((from, ChunkMessage::Reply(reply)));
+            around.output.messages.push((from, ChunkMessage::Response(response)));
         }
         let is_more = !self.requests.is_empty();
         self.requests.append(&mut later);

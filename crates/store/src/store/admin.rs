@@ -53,7 +53,7 @@ pub enum AdminRequest {
 
 /// A response to an administrative request.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum AdminReply {
+pub enum AdminResponse {
     /// The cluster has been bootstrapped on this node.
     Bootstrapped,
     /// The outcome of a membership change.

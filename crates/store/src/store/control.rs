@@ -22,7 +22,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                     self.unquiesce_ranges(now, Some(from.node));
                 }
             }
-            ControlMessage::Hearing(hearing) => self.take_hearing(from, hearing),
+            ControlMessage::Reachability(reachability) => self.take_reachability(from, reachability),
             ControlMessage::Relayed { to, envelope } => self.take_relayed(now, from, to, envelope),
             ControlMessage::TimestampRequest(request) => {
                 self.with(now, FIRST_RANGE, |system, context, out| {
@@ -43,7 +43,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             ControlMessage::AskBounds { range } => {
                 let state =
                     self.replicas.get(range).map(Replica::state).filter(|state| state.is_initialized());
-                self.outbox.control_messages.extend(
+                self.outbox.network.control_messages.extend(
                     state.map(|state| (sender, ControlMessage::Bounds(range, state.descriptor().bounds()))),
                 );
             }
@@ -61,6 +61,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             ControlMessage::AskTimers(asked) => {
                 let page = self.replicas.get(asked.range).and_then(|of| of.timers_page(now.time, asked));
                 self.outbox
+                    .network
                     .control_messages
                     .extend(page.map(|page| (sender, ControlMessage::Timers(Box::new(page)))));
             }
@@ -95,7 +96,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if to == self.peers.me() {
             self.take_control_message(now, self.membership.peer(), control);
         } else {
-            self.outbox.control_messages.push((to, control));
+            self.outbox.network.control_messages.push((to, control));
         }
     }
 
@@ -103,7 +104,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(super) fn take_own_control_messages(&mut self, now: Now) {
         let me = self.peers.me();
         for (_, control) in
-            self.outbox.control_messages.extract_if(.., |(to, _)| *to == me).collect::<Vec<_>>()
+            self.outbox.network.control_messages.extract_if(.., |(to, _)| *to == me).collect::<Vec<_>>()
         {
             self.take_control_message(now, self.membership.peer(), control);
         }

@@ -8,7 +8,7 @@ use storage::engine::Engine;
 use storage::log_store::LogReader;
 
 use super::Store;
-use super::admin::{AdminError, AdminReply, AdminRequest};
+use super::admin::{AdminError, AdminRequest, AdminResponse};
 use super::disk::BatchSeq;
 use super::membership::Removal;
 use super::network::NodeEnvelope;
@@ -82,7 +82,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                         header,
                         &message,
                         self.disk.next_batch(),
-                        &mut self.outbox.items,
+                        &mut self.outbox.log.items,
                     );
                 }
             }
@@ -154,7 +154,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         }
     }
 
-    /// Takes an administrative request. The reply carries the same `token`.
+    /// Takes an administrative request. The response carries the same `token`.
     pub fn admin(&mut self, now: Now, token: Token, request: AdminRequest) {
         self.advance(now);
         if self.fault.is_some() {
@@ -175,17 +175,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             AdminRequest::Resign => {
                 self.leaders.resign();
                 self.yield_if_unfit(now);
-                Some(Ok(AdminReply::TransferStarted))
+                Some(Ok(AdminResponse::TransferStarted))
             }
             AdminRequest::Transfer { range, to } => Some(
                 match self.with(now, range, |replica, context, _| replica.transfer_leadership(context, to)) {
-                    Some(Ok(())) => Ok(AdminReply::TransferStarted),
+                    Some(Ok(())) => Ok(AdminResponse::TransferStarted),
                     Some(Err(error)) => Err(error.into()),
                     None => Err(AdminError::NoReplica { range }),
                 },
             ),
         };
-        self.admin_replies.extend(answer.map(|answer| (token, answer)));
+        self.admin_responses.extend(answer.map(|answer| (token, answer)));
     }
 
     /// Advances the clock. Call this at [`Store::next_deadline`]; calling it more often does no harm.
@@ -241,7 +241,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Reports that the flush requested by an output is complete.
     pub fn flushed(&mut self) {
         self.disk.flushed();
-        self.replicas.flushed(self.disk.next_batch(), &mut self.outbox.items);
+        self.replicas.flushed(self.disk.next_batch(), &mut self.outbox.log.items);
     }
 
     /// Updates the free space on the disk.

@@ -1,12 +1,12 @@
 //! The store: all replicas of a node. It takes input from peers, clients, administrators, the disk and the clock, and
-//! returns outputs that say what to send, write and reply.
+//! returns outputs that say what to send and write.
 //!
 //! ```text
 //! receive · request · admin · tick · log_persisted · flushed · snapshot_call · planned
 //!                │
 //!            ┌───▼───┐ poll_output  ┌─ envelopes: send first, in parallel with the write
 //!            │ Store ├─────────────►├─ log:       one synced batch ──► log_persisted
-//!            └───────┘              ├─ replies:   to clients and administrators
+//!            └───────┘              ├─ responses:   to clients and administrators
 //!                                   ├─ flush:     the data engine ──► flushed
 //!                                   ├─ snapshots: for the snapshot worker ──► snapshot_call
 //!                                   ├─ plan:      where replicas should be ──► planned
@@ -35,11 +35,11 @@ mod admin;
 mod balancer;
 mod control;
 mod disk;
-mod founding;
 mod inputs;
 mod listing;
 mod membership;
 mod network;
+mod new_disk;
 mod open;
 mod oracle;
 mod output;
@@ -49,13 +49,13 @@ mod routes;
 mod scheduler;
 mod status;
 
-pub use admin::{AdminError, AdminReply, AdminRequest};
+pub use admin::{AdminError, AdminRequest, AdminResponse};
 pub use balancer::{NodeShare, PlacementStatus, PlanJob, Planned};
 pub use disk::BatchSeq;
-pub use founding::found;
 pub use listing::Listed;
 pub use membership::{Roster, SetBack};
 pub use network::NodeEnvelope;
+pub use new_disk::initialize_disk;
 pub use output::Output;
 pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, RuleState, RuleStatus, Tolerance};
 pub use replicas::{RangeCounts, StoreCall};
@@ -116,7 +116,7 @@ pub struct Store<L, E> {
     leaders: LeaderBalancer,
 
     outbox: Outbox,
-    admin_replies: Vec<(Token, Result<AdminReply, AdminError>)>,
+    admin_responses: Vec<(Token, Result<AdminResponse, AdminError>)>,
     counters: NodeCounters,
     fault: Option<StoreFault>,
     fault_reported: bool,
@@ -142,7 +142,7 @@ impl<L, E> Store<L, E> {
             balancer: Balancer::default(),
             leaders: LeaderBalancer::default(),
             outbox: Outbox::default(),
-            admin_replies: Vec::new(),
+            admin_responses: Vec::new(),
             counters: NodeCounters::default(),
             fault: None,
             fault_reported: false,

@@ -6,13 +6,13 @@ use storage::engine::Engine;
 use storage::log_store::{LogBatch, LogReader};
 
 use super::Store;
-use super::admin::{AdminError, AdminReply};
+use super::admin::{AdminError, AdminResponse};
 use super::balancer::PlanJob;
 use super::disk::BatchSeq;
 use super::network::NodeEnvelope;
 use super::scheduler::{Done, Duty, Workers};
 use crate::command::control::ControlMessage;
-use crate::command::request::{self, Reply, Token};
+use crate::command::request::{self, Response, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Outbox, SnapshotEvent, StoreFault};
 
@@ -26,13 +26,13 @@ pub struct Output {
     pub envelopes: Vec<NodeEnvelope>,
     /// A log batch to make durable, in the order of the sequence numbers. Then call [`Store::log_persisted`].
     pub log: Option<(BatchSeq, LogBatch)>,
-    /// Replies to clients.
-    pub replies: Vec<(Token, request::Result<Reply>)>,
-    /// Writes that were found waiting for other transactions, here or in another range. A late reply to one of them is
-    /// no sign of overload. Each is named at most once.
+    /// Responses to clients.
+    pub responses: Vec<(Token, request::Result<Response>)>,
+    /// Writes that were found waiting for other transactions, here or in another range. A late response to one of them
+    /// is no sign of overload. Each is named at most once.
     pub blocked: Vec<Token>,
-    /// Replies to administrators.
-    pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
+    /// Responses to administrators.
+    pub admin: Vec<(Token, Result<AdminResponse, AdminError>)>,
     /// Events for the snapshot worker.
     pub snapshots: Vec<SnapshotEvent>,
     /// Flush the data engine, which may overlap with further calls to the store. Then call [`Store::flushed`].
@@ -113,7 +113,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.fault.is_some() {
             return;
         }
-        for right in std::mem::take(&mut self.outbox.absorbed) {
+        for right in std::mem::take(&mut self.outbox.ranges.absorbed) {
             self.counters.merges += 1;
             self.remove_replica(now, right);
         }
@@ -154,7 +154,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn report_descriptions(&mut self, now: Now) {
-        for some in std::mem::take(&mut self.outbox.descriptions).chunks(DESCRIPTIONS) {
+        for some in std::mem::take(&mut self.outbox.ranges.descriptions).chunks(DESCRIPTIONS) {
             self.tell_system_leader(now, ControlMessage::Described(some.to_vec()));
         }
     }
@@ -169,36 +169,22 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn take(&mut self, now: Now) -> Output {
-        let Outbox {
-            messages,
-            mut items,
-            writes,
-            replies,
-            blocked,
-            changes,
-            snapshots,
-            applied_entries,
-            applied_bytes,
-            removals,
-            applied_effort,
-            access_changed,
-            control_messages,
-            session_uses,
-            sweeps,
-            ..
-        } = self.outbox.take();
-        self.disk.applied(applied_entries, applied_bytes);
-        self.disk.swept(now.time, removals);
-        if access_changed {
+        let Outbox { network, mut log, clients, applied, scheduler, snapshots, .. } = self.outbox.take();
+        self.disk.applied(applied.entries, applied.bytes);
+        self.disk.swept(now.time, applied.removals);
+        if applied.access_changed {
             // After a crash, the node must not let in callers that it has already locked out.
             self.disk.hurry_flush();
         }
-        changes.into_iter().for_each(|(token, result)| self.members_changed(now, token, result));
+        clients
+            .member_changes
+            .into_iter()
+            .for_each(|(token, result)| self.members_changed(now, token, result));
 
-        self.scheduler.sessions_used(session_uses);
-        self.scheduler.add_sweeps(sweeps, applied_effort, &self.settings);
-        self.membership.record_first_voters(&mut items);
-        let log = self.disk.submit(writes, items);
+        self.scheduler.sessions_used(scheduler.session_uses);
+        self.scheduler.add_sweeps(scheduler.sweeps, applied.effort, &self.settings);
+        self.membership.record_first_voters(&mut log.items);
+        let log = self.disk.submit(log.writes, log.items);
         let keeps_waiting = planted(Mutant::AwaitsSyncOfNothing)
             || planted(Mutant::ReadsHoldUpWrites) && self.scheduler.has_work();
         if self.disk.unpersisted_bytes() == 0 && !keeps_waiting {
@@ -209,11 +195,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.replicas.flush_begun();
         }
         Output {
-            envelopes: self.envelopes(now, messages, control_messages),
+            envelopes: self.envelopes(now, network.messages, network.control_messages),
             log,
-            replies,
-            blocked,
-            admin: std::mem::take(&mut self.admin_replies),
+            responses: clients.responses,
+            blocked: clients.blocked,
+            admin: std::mem::take(&mut self.admin_responses),
             snapshots,
             flush,
             plan: self.balancer.take_job(),

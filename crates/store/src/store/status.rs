@@ -79,7 +79,7 @@ pub struct NodeCounters {
     pub damaged_messages: u64,
     /// How often the wall clock was found to have been set.
     pub clock_jumps: u64,
-    /// Writes that took a spare timestamp.
+    /// Writes that took a prefetched timestamp.
     pub local_writes: u64,
     /// Replicas that were created by a split.
     pub splits: u64,

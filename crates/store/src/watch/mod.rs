@@ -2,7 +2,7 @@
 //! across ranges.
 //!
 //! This is a client of the stores, and as deterministic as they are. The caller takes its requests to the leaders of
-//! their keys, and reports the replies. So splits, merges, moves and elections need no handover.
+//! their keys, and reports the responses. So splits, merges, moves and elections need no handover.
 //!
 //! ```text
 //! leaders ── pages ──► feeds ── events ──► buffer of each watch ── up to its frontier ──► responses
@@ -10,7 +10,7 @@
 //! ```
 //!
 //! ```text
-//!   watches   all watches of the node: takes replies, and returns requests and responses
+//!   watches   all watches of the node: takes the stores' responses, and returns requests and events
 //!   stream    one watch: its frontier, and what it has to do next
 //!   buffer    the events that a watch has yet to send
 //!   feeds     the long polls that watches share, one for each range
@@ -82,7 +82,7 @@ pub struct Settings {
     /// The interval between the checkpoints of an idle watch.
     pub checkpoint_interval: Duration,
     /// How long a watch may make no progress while its reader waits.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// How long the poll of a feed waits for a change.
     pub poll_wait: Duration,
     /// The pause after a request has failed.
@@ -99,7 +99,7 @@ impl Default for Settings {
             buffer_bytes: 16 << 20,
             total_bytes: 128 << 20,
             checkpoint_interval: Duration::from_secs(10),
-            patience: Duration::from_secs(30),
+            timeout: Duration::from_secs(30),
             poll_wait: LONGEST_WAIT,
             retry_pause: Duration::from_millis(50),
             closings_per_second: 5_000,

@@ -238,8 +238,14 @@ impl Stream {
     }
 
     /// Returns the next response, which it must have, without the events after `until`.
-    pub(super) fn respond(&mut self, now: Time, limits: &Limits, room: usize, until: Timestamp) -> Response {
-        let limits = Limits { page_bytes: limits.page_bytes.min(room), ..*limits };
+    pub(super) fn respond(
+        &mut self,
+        now: Time,
+        limits: &Limits,
+        memory_budget: usize,
+        until: Timestamp,
+    ) -> Response {
+        let limits = Limits { page_bytes: limits.page_bytes.min(memory_budget), ..*limits };
         let next = self.buffer.next_page(self.frontier.min(until), &limits);
         let count =
             next.take_while(|shared| !matches!(shared.event.content, Content::Omitted { .. })).count();

@@ -13,9 +13,7 @@ use super::requests::{Asker, Purpose, Requests};
 use super::spans::Spans;
 use super::stream::{Need, Stage, Stream};
 use super::{LocalKeys, Response, Settings, Status, WatchError, WatchId};
-use crate::command::request::{
-    self, ChangesPage, Content, Event, Reply, Request, RequestError, Token, check_span,
-};
+use crate::command::request::{self, ChangesPage, Content, Event, Request, RequestError, Token, check_span};
 
 /// When to try again if the node has too many watches, in milliseconds.
 const FULL_MILLIS: u64 = 1_000;
@@ -98,7 +96,7 @@ impl Watches {
         Ok(id)
     }
 
-    /// Notes which keys may have local writes. They must be up to date when a reply to `Begin` is reported.
+    /// Notes which keys may have local writes. They must be up to date when a response to `Begin` is reported.
     pub fn set_local_keys(&mut self, local: LocalKeys) {
         self.local = local;
     }
@@ -110,15 +108,15 @@ impl Watches {
     }
 
     /// Returns the next response of a watch, or why it has ended. If there is neither, the reader waits until
-    /// [`Watches::take_ready`] names the watch, or until it has more `room` if the [next event](Watches::next_bytes) is
-    /// larger than that many bytes.
+    /// [`Watches::take_ready`] names the watch, or until it has more `memory_budget` if the [next
+    /// event](Watches::next_bytes) is larger than that many bytes.
     pub fn poll_response(
         &mut self,
         now: Time,
         id: WatchId,
-        room: usize,
+        memory_budget: usize,
     ) -> Option<Result<Response, WatchError>> {
-        self.poll_until(now, id, room, Timestamp::MAX)
+        self.poll_until(now, id, memory_budget, Timestamp::MAX)
     }
 
     /// Like [`Watches::poll_response`], but holds back the events after `until`.
@@ -126,12 +124,12 @@ impl Watches {
         &mut self,
         now: Time,
         id: WatchId,
-        room: usize,
+        memory_budget: usize,
         until: Timestamp,
     ) -> Option<Result<Response, WatchError>> {
         self.by_id.get_mut(&id)?.waits_since.get_or_insert(now);
-        let has_response = self.next_bytes_until(id, until) <= room && self.advance(now, id);
-        if self.next_bytes_until(id, until) > room {
+        let has_response = self.next_bytes_until(id, until) <= memory_budget && self.advance(now, id);
+        if self.next_bytes_until(id, until) > memory_budget {
             // The value is not read for it, and may be dropped. Otherwise each such watch would keep one in memory.
             self.stop_waiting(id);
             return None;
@@ -145,7 +143,7 @@ impl Watches {
             Stage::Opening(..) => None,
             Stage::Ended(error) => Some(Err(error.clone())),
             Stage::Streaming(stream) => {
-                let response = stream.respond(now, &self.settings.limits, room, until);
+                let response = stream.respond(now, &self.settings.limits, memory_budget, until);
                 self.counts.events += response.events.len() as u64;
                 Some(Ok(response))
             }
@@ -234,23 +232,25 @@ impl Watches {
         (!self.is_beginning && (!self.by_id.is_empty() || !self.opening.is_empty())).then_some(due)
     }
 
-    /// Takes the reply to a request. One that was lost counts as refused with [`RequestError::NoLeader`].
-    pub fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>) {
+    /// Takes the response to a request. One that was lost counts as refused with [`RequestError::NoLeader`].
+    pub fn answered(&mut self, now: Time, token: Token, response: request::Result<request::Response>) {
         let Some(purpose) = self.requests.answered(token) else { return };
         match &purpose {
             Purpose::Poll(start) | Purpose::FeedPass(start) if !self.feeds.answered(start, token) => return,
             Purpose::Pass(id) | Purpose::Value(id, _) => _ = self.due.insert(*id),
             _ => {}
         }
-        match (purpose, reply) {
-            (Purpose::Begin(opening), Ok(Reply::Begun(present))) => self.begun(now, opening, present),
-            (Purpose::Poll(start), Ok(Reply::Changes(page))) => self.polled(now, &start, &page),
-            (Purpose::FeedPass(start), Ok(Reply::Changes(page))) => {
+        match (purpose, response) {
+            (Purpose::Begin(opening), Ok(request::Response::Begun(present))) => {
+                self.begun(now, opening, present)
+            }
+            (Purpose::Poll(start), Ok(request::Response::Changes(page))) => self.polled(now, &start, &page),
+            (Purpose::FeedPass(start), Ok(request::Response::Changes(page))) => {
                 self.deliver(&page.events);
                 self.feeds.passed(&start, &page);
             }
-            (Purpose::Pass(id), Ok(Reply::Changes(page))) => self.passed(now, id, &page),
-            (Purpose::Value(id, of), Ok(Reply::Value { found: Some(found), .. }))
+            (Purpose::Pass(id), Ok(request::Response::Changes(page))) => self.passed(now, id, &page),
+            (Purpose::Value(id, of), Ok(request::Response::Value { found: Some(found), .. }))
                 if found.version == of.event.version =>
             {
                 let content = Content::Value { value: found.value, ttl: found.ttl };
@@ -258,7 +258,9 @@ impl Watches {
                     stream.loaded(&Event { content: content.clone(), ..of.event.clone() })
                 });
             }
-            (purpose, reply) => self.failed(now, purpose, reply.err().unwrap_or(RequestError::NoLeader)),
+            (purpose, response) => {
+                self.failed(now, purpose, response.err().unwrap_or(RequestError::NoLeader))
+            }
         }
         self.limit_memory();
     }
@@ -515,7 +517,7 @@ impl Watches {
     fn sweep(&mut self, now: Time) {
         self.sweep_due = now + self.settings.checkpoint_interval / SWEEPS;
         let is_stuck =
-            |watch: &Watch| watch.waits_since.is_some_and(|since| now.since(since) >= self.settings.patience);
+            |watch: &Watch| watch.waits_since.is_some_and(|since| now.since(since) >= self.settings.timeout);
         let stuck: Vec<_> =
             self.by_id.iter().filter(|(_, watch)| is_stuck(watch)).map(|(id, _)| *id).collect();
         stuck.into_iter().for_each(|id| self.end(id, WatchError::Unavailable));

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use keys::Timestamp;
 use store::command::bookmark::Bookmark;
-use store::command::request::{Consistency, Reply, Request, RequestError};
+use store::command::request::{Consistency, Request, RequestError, Response};
 use store::mutant::Mutant;
 use store::types::ClusterVersion;
 
@@ -20,7 +20,7 @@ fn bookmarked() -> (World, Timestamp, u64) {
     let mut world = World::of(3, 3, ClusterVersion::NEWEST);
     world.bootstrap(3);
     let first = written(world.done(put("k", "1")));
-    let Reply::Hold { id } = world.done(set(None, first)) else { panic!("no id") };
+    let Response::Hold { id } = world.done(set(None, first)) else { panic!("no id") };
     world.done(put("k", "2"));
     (world, first, id)
 }
@@ -44,7 +44,7 @@ fn a_bookmark_keeps_versions_across_restarts_until_it_moves() {
     for stale in [None, Some(id + 1)] {
         assert_eq!(world.answer(leader, set(stale, later)), Err(RequestError::BookmarkChanged));
     }
-    let Reply::Hold { id: moved } = world.done(set(Some(id), later)) else { panic!("no id") };
+    let Response::Hold { id: moved } = world.done(set(Some(id), later)) else { panic!("no id") };
     assert_eq!(bookmarks(&mut world), [moved]);
     outlast_retention(&mut world);
     assert!(matches!(world.answer(leader, set(Some(moved), first)), Err(RequestError::TooOld { .. })));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use keys::{Bounds, Timestamp};
 use raft::RangeId;
-use store::command::request::{Changes, ChangesPage, Operation, Reply, Request, RequestError, Write};
+use store::command::request::{Changes, ChangesPage, Operation, Request, RequestError, Response, Write};
 use store::mutant::Mutant;
 use store::types::ClusterVersion;
 
@@ -22,10 +22,10 @@ fn changes(start: &str, end: &str, after: Timestamp) -> Changes {
     }
 }
 
-fn page(reply: Result<Reply, RequestError>) -> ChangesPage {
-    match reply {
-        Ok(Reply::Changes(page)) => page,
-        reply => panic!("{reply:?}"),
+fn page(response: Result<Response, RequestError>) -> ChangesPage {
+    match response {
+        Ok(Response::Changes(page)) => page,
+        response => panic!("{response:?}"),
     }
 }
 
@@ -41,7 +41,7 @@ fn a_poll_waits_for_its_own_keys_and_lets_the_range_quiesce() {
     let token = world.submit(poll.clone());
     world.routed(put("d", "1")).unwrap();
     world.until("rest", World::is_quiescent);
-    assert_eq!(world.reply(token), None);
+    assert_eq!(world.response(token), None);
     let version = written(world.routed(put("b", "1")).unwrap());
     let found = page(world.wait_for(token));
     assert_eq!((keys(&found), found.closed, &found.resume), (vec![&bytes("b")], version, &None));
@@ -100,10 +100,10 @@ fn a_leader_that_cannot_reach_its_followers_closes_no_timestamp() {
         world.pass_millis(300);
         // For all it knows, they have elected another leader, which has written below the next timestamp.
         world.mute(RangeId(2));
-        let Ok(Reply::Begun(until)) = world.routed(Request::Begin) else { panic!("no timestamp") };
+        let Ok(Response::Begun(until)) = world.routed(Request::Begin) else { panic!("no timestamp") };
         let token = world.submit(changes("a", "m", after).request(Some(until)));
         world.pass_millis(100);
-        assert_eq!(world.reply(token), None);
+        assert_eq!(world.response(token), None);
     });
 }
 

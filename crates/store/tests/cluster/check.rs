@@ -1,4 +1,4 @@
-//! Checks the replies that clients saw against the final versions, in the order of their timestamps.
+//! Checks the responses that clients saw against the final versions, in the order of their timestamps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use keys::Timestamp;
 use storage::engine::{Cursor, View};
 use storage::key::{decode_value, split_version, user_key, user_span};
 use store::command::request::{
-    Condition, Consistency, Operation, Page, Query, Reply, Request, Scan, Test, Write, WriteOutcome,
+    Condition, Consistency, Operation, Page, Query, Request, Response, Scan, Test, Write, WriteOutcome,
 };
 
 use crate::cluster::client::{Done, Outcome};
@@ -108,31 +108,31 @@ impl Versions {
     }
 }
 
-fn timestamp(reply: &Reply) -> Option<Timestamp> {
-    match reply {
-        Reply::Write(
+fn timestamp(response: &Response) -> Option<Timestamp> {
+    match response {
+        Response::Write(
             WriteOutcome::Written { timestamp, .. } | WriteOutcome::ConditionFailed { timestamp, .. },
         )
-        | Reply::Value { timestamp, .. }
-        | Reply::Page { timestamp, .. }
-        | Reply::Session(timestamp) => Some(*timestamp),
+        | Response::Value { timestamp, .. }
+        | Response::Page { timestamp, .. }
+        | Response::Session(timestamp) => Some(*timestamp),
         _ => None,
     }
 }
 
-/// The highest timestamp seen so far at each reply, first by event number and then by time.
-struct Seen(Vec<(u64, Timestamp)>, Vec<(raft::Time, Timestamp)>);
+/// The highest timestamp seen so far at each response, first by event number and then by time.
+struct Observations(Vec<(u64, Timestamp)>, Vec<(raft::Time, Timestamp)>);
 
-impl Seen {
+impl Observations {
     fn new(history: &[Done]) -> Self {
         let (mut highest, mut events, mut times) = (Timestamp::ZERO, Vec::new(), Vec::new());
         let mut in_order: Vec<_> = history.iter().collect();
         in_order.sort_by_key(|done| done.returned);
         for done in in_order {
-            let Outcome::Answered(reply) = &done.outcome else { continue };
+            let Outcome::Answered(response) = &done.outcome else { continue };
             // The timestamp of a snapshot read says nothing about the current state.
             let is_present = !matches!(&done.request, Request::Read(read) if matches!(read.consistency, Consistency::Snapshot(_)));
-            if let Some(timestamp) = timestamp(reply).filter(|_| is_present) {
+            if let Some(timestamp) = timestamp(response).filter(|_| is_present) {
                 highest = highest.max(timestamp);
                 events.push((done.returned, highest));
                 times.push((done.returned_at, highest));
@@ -153,17 +153,17 @@ impl Seen {
 }
 
 pub fn check(history: &[Done], versions: &Versions) {
-    let seen = Seen::new(history);
+    let seen = Observations::new(history);
     let mut written = BTreeSet::new();
     for done in history {
-        let Outcome::Answered(reply) = &done.outcome else { continue };
+        let Outcome::Answered(response) = &done.outcome else { continue };
         let before = seen.before(done.invoked);
-        match (&done.request, reply) {
-            (Request::Write(write), Reply::Write(outcome)) => {
+        match (&done.request, response) {
+            (Request::Write(write), Response::Write(outcome)) => {
                 check_write(write, outcome, before, versions, &mut written);
             }
-            (Request::Read(read), reply) => {
-                let at = timestamp(reply).unwrap();
+            (Request::Read(read), response) => {
+                let at = timestamp(response).unwrap();
                 match read.consistency {
                     Consistency::Linearizable | Consistency::Latest => {
                         assert!(at >= before, "a stale state was read: {done:?}")
@@ -175,16 +175,16 @@ pub fn check(history: &[Done], versions: &Versions) {
                         assert!(at >= lowest, "the state read is older than allowed: {done:?}");
                     }
                 }
-                match (&read.query, reply) {
-                    (Query::Get { key }, Reply::Value { found, .. }) => {
+                match (&read.query, response) {
+                    (Query::Get { key }, Response::Value { found, .. }) => {
                         let found = found.as_ref().map(|found| (found.version, &found.value));
                         assert_eq!(found, versions.get(key, at), "{done:?}");
                     }
-                    (Query::Scan(scan), Reply::Page { page, .. }) => versions.check_page(scan, page, at),
+                    (Query::Scan(scan), Response::Page { page, .. }) => versions.check_page(scan, page, at),
                     _ => panic!("{done:?}"),
                 }
             }
-            (Request::OpenSession, Reply::Session(session)) => {
+            (Request::OpenSession, Response::Session(session)) => {
                 assert!(*session > before && written.insert(*session));
             }
             _ => panic!("{done:?}"),
@@ -215,7 +215,7 @@ fn check_write(
             assert_eq!(*deleted, changes.values().filter(|value| value.is_none()).count() as u64);
         }
         WriteOutcome::ConditionFailed { timestamp, index, version, value } => {
-            // The keys that it looked at stay the same until some moment between the request and the reply.
+            // The keys that it looked at stay the same until some moment between the request and the response.
             for at in [*timestamp, before.max(*timestamp)] {
                 let failed = write.conditions.iter().position(|condition| !versions.holds(condition, at));
                 assert_eq!(failed, Some(*index as usize), "{write:?} at {at:?}");
@@ -244,7 +244,7 @@ fn check_values(history: &[Done], versions: &Versions) {
         assert!(executed.len() <= 1, "a write was applied partially: {done:?}");
         let is_done = executed.iter().any(Option::is_some);
         match &done.outcome {
-            Outcome::Answered(Reply::Write(WriteOutcome::Written { .. })) | Outcome::Unknown => {}
+            Outcome::Answered(Response::Write(WriteOutcome::Written { .. })) | Outcome::Unknown => {}
             _ => assert!(!is_done, "a refused write was applied: {done:?}"),
         }
     }

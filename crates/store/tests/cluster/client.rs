@@ -6,21 +6,21 @@ use std::time::Duration;
 use keys::Timestamp;
 use raft::Time;
 use store::command::request::{
-    self, Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test,
-    Token, Write, WriteOutcome,
+    self, Attempt, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan,
+    Test, Token, Write, WriteOutcome,
 };
 
 use crate::cluster::random::Random;
 use crate::cluster::world::World;
 
 const KEYS: [&str; 6] = ["a", "b", "b\0", "c", "d", "e"];
-const PATIENCE: Duration = Duration::from_millis(450);
+const TIMEOUT: Duration = Duration::from_millis(450);
 const ATTEMPTS: usize = 25;
 
 /// The outcome of a request.
 #[derive(Clone, Debug)]
 pub enum Outcome {
-    Answered(Reply),
+    Answered(Response),
     /// The request may have been carried out.
     Unknown,
     /// The request was not carried out.
@@ -55,9 +55,9 @@ pub struct Client {
     writes: u64,
     session: Option<Timestamp>,
     number: u64,
-    /// A timestamp from an earlier reply.
+    /// A timestamp from an earlier response.
     seen: Timestamp,
-    /// A version from an earlier reply.
+    /// A version from an earlier response.
     version: Timestamp,
     value: Bytes,
     op: Option<Op>,
@@ -111,7 +111,7 @@ impl Client {
                 self.op = Some(op);
                 self.send(world);
             }
-            Some(op) if world.time.since(op.sent_at) > PATIENCE => {
+            Some(op) if world.time.since(op.sent_at) > TIMEOUT => {
                 op.maybe |= !matches!(op.request, Request::Read(_));
                 self.again(world, events, history);
             }
@@ -169,28 +169,28 @@ impl Client {
         });
     }
 
-    /// Takes a reply. Returns whether it was for this client.
+    /// Takes a response. Returns whether it was for this client.
     pub fn answered(
         &mut self,
         world: &mut World,
         events: &mut u64,
         history: &mut Vec<Done>,
         token: Token,
-        answer: &request::Result<Reply>,
+        answer: &request::Result<Response>,
     ) -> bool {
         let Some(op) = self.op.as_mut().filter(|op| op.token == token) else { return false };
         match answer {
-            Ok(reply) => {
-                match reply {
-                    Reply::Session(session) => (self.session, self.number) = (Some(*session), 1),
-                    Reply::Write(outcome) => self.note(outcome),
-                    Reply::Value { timestamp, found } => {
+            Ok(response) => {
+                match response {
+                    Response::Session(session) => (self.session, self.number) = (Some(*session), 1),
+                    Response::Write(outcome) => self.note(outcome),
+                    Response::Value { timestamp, found } => {
                         self.seen = *timestamp;
                         if let Some(found) = found {
                             (self.version, self.value) = (found.version, found.value.clone());
                         }
                     }
-                    Reply::Page { timestamp, .. } => self.seen = *timestamp,
+                    Response::Page { timestamp, .. } => self.seen = *timestamp,
                     _ => {}
                 }
                 if matches!(
@@ -199,7 +199,7 @@ impl Client {
                 ) {
                     self.number += 1;
                 }
-                self.end(world, events, history, Outcome::Answered(reply.clone()));
+                self.end(world, events, history, Outcome::Answered(response.clone()));
             }
             Err(
                 RequestError::NotLeader { .. }

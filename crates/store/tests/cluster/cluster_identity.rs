@@ -7,7 +7,7 @@ use storage::FIRST_RANGE;
 use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use storage::memory::MemoryLogStore;
 use store::command::request::{Consistency, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, Roster};
+use store::store::{AdminError, AdminRequest, AdminResponse, Roster};
 
 use crate::cluster::node::{disk, id};
 use crate::cluster::world::{CLUSTER, World};
@@ -57,7 +57,7 @@ fn a_cluster_is_bootstrapped_only_once() {
         let voters = vec![id(0)];
         let more = bootstrap(&[(1, 0), (2, 1), (3, 2)]);
         assert_eq!(world.administer(0, more), Err(AdminError::Begun { cluster: CLUSTER, voters }));
-        assert_eq!(world.administer(0, bootstrap(&[(1, 0)])), Ok(AdminReply::Bootstrapped));
+        assert_eq!(world.administer(0, bootstrap(&[(1, 0)])), Ok(AdminResponse::Bootstrapped));
     }
 }
 
@@ -74,7 +74,7 @@ fn a_node_that_the_leader_reaches_first_accepts_its_bootstrap_later() {
     assert!(world.status(2).unwrap().raft.configuration.members.is_empty());
     assert_eq!(world.administer(2, all()), Err(AdminError::BecomingMember));
     world.settle();
-    assert_eq!(world.administer(2, all()), Ok(AdminReply::Bootstrapped));
+    assert_eq!(world.administer(2, all()), Ok(AdminResponse::Bootstrapped));
 }
 
 #[test]
@@ -88,7 +88,10 @@ fn a_bootstrap_cannot_replace_a_lost_disk() {
         assert_eq!(world.administer(0, again), Err(other_disk.clone()));
         let fewer = world.administer(0, bootstrap(&[(1, 0)]));
         assert!(matches!(fewer, Err(AdminError::Begun { .. })), "{fewer:?}");
-        assert_eq!(world.administer(0, bootstrap(&[(1, 0), (3, 2), (2, 1)])), Ok(AdminReply::Bootstrapped));
+        assert_eq!(
+            world.administer(0, bootstrap(&[(1, 0), (3, 2), (2, 1)])),
+            Ok(AdminResponse::Bootstrapped)
+        );
         // The same holds when the first entry has been compacted.
         for number in 0..100 {
             world.done(put("k", &number.to_string()));
@@ -116,7 +119,7 @@ fn a_bootstrap_without_recorded_voters_affects_no_other_disk() {
     assert_eq!(world.nodes[0].store.as_ref().unwrap().status(world.now(0)).first_voters, None);
     let more = world.administer(0, bootstrap(&[(1, 0), (2, 1), (3, 2)]));
     assert!(matches!(more, Err(AdminError::Begun { .. })), "{more:?}");
-    assert_eq!(world.administer(0, bootstrap(&[(1, 0)])), Ok(AdminReply::Bootstrapped));
+    assert_eq!(world.administer(0, bootstrap(&[(1, 0)])), Ok(AdminResponse::Bootstrapped));
 }
 
 /// Creates a cluster of three that has removed one node, which does not know it yet. Also returns the members as the
@@ -131,7 +134,7 @@ fn with_one_removed(seed: u64) -> (World, usize, Roster) {
     let planned_on = world.status(leader).unwrap().raft.configuration_at;
     let changes = vec![Change::Remove { node: id(removed) }];
     let changed = world.administer(leader, AdminRequest::Change { range: FIRST_RANGE, planned_on, changes });
-    assert!(matches!(changed, Ok(AdminReply::Changed(result)) if result.error.is_none()));
+    assert!(matches!(changed, Ok(AdminResponse::Changed(result)) if result.error.is_none()));
     let raft = world.status(leader).unwrap().raft;
     let members = raft.configuration.members.iter().map(|(node, member)| (*node, member.disk)).collect();
     (world, removed, Roster { cluster: CLUSTER, at: raft.configuration_at, members })

@@ -127,12 +127,12 @@ fn writes_wait_for_flushes_while_reads_and_heartbeats_go_on() {
         set_flushes_behind(&mut world, leader, true);
         let token = world.request(leader, put("k", "2"));
         world.pass_millis(500);
-        assert_eq!(world.reply(token), None);
+        assert_eq!(world.response(token), None);
         assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("1".into()));
 
         set_flushes_behind(&mut world, leader, false);
         world.pass_millis(30);
-        assert!(matches!(world.reply(token), Some(Ok(_))));
+        assert!(matches!(world.response(token), Some(Ok(_))));
         assert_eq!(world.status(leader).unwrap().raft.term, term);
     });
 }
@@ -144,7 +144,7 @@ fn a_write_that_waits_for_flushes_in_vain_is_refused_and_never_done() {
         set_flushes_behind(&mut world, leader, true);
         let token = world.request(leader, put("k", "2"));
         world.pass_millis(630);
-        assert!(matches!(world.reply(token), Some(Err(RequestError::Busy { .. }))));
+        assert!(matches!(world.response(token), Some(Err(RequestError::Busy { .. }))));
         set_flushes_behind(&mut world, leader, false);
         world.settle();
         assert_eq!(value(world.answer(leader, get("k", Consistency::Linearizable))).1, Some("1".into()));
@@ -188,7 +188,7 @@ fn a_burst_reaches_the_log_in_parts() {
         assert_eq!(raft.last.index.0 - raft.applied.0, 3);
         world.stalled.clear();
         world.pass_millis(50);
-        assert!(tokens.into_iter().all(|token| matches!(world.reply(token), Some(Ok(_)))));
+        assert!(tokens.into_iter().all(|token| matches!(world.response(token), Some(Ok(_)))));
     });
 }
 
@@ -284,10 +284,10 @@ fn writes_that_wait_for_a_hung_log_are_sent_to_another_node() {
         let tokens = stall_and_burst(&mut world, leader);
         world.pass_millis(430);
         for token in &tokens[3..] {
-            let reply = world.reply(*token);
+            let response = world.response(*token);
             assert!(
-                matches!(reply, Some(Err(RequestError::NotLeader { .. } | RequestError::NoLeader))),
-                "{reply:?}"
+                matches!(response, Some(Err(RequestError::NotLeader { .. } | RequestError::NoLeader))),
+                "{response:?}"
             );
         }
     });
@@ -323,7 +323,7 @@ fn refused_writes_hold_up_no_others_beside_a_queue_of_reads() {
             assert_eq!(refused, Err(RequestError::NotLeader { leader: Some(id(leader)) }));
         }
         assert!(world.time.since(begun) < Duration::from_millis(50));
-        assert!(world.reply(reads[99]).is_none());
+        assert!(world.response(reads[99]).is_none());
     });
 }
 
@@ -338,10 +338,10 @@ fn a_write_that_waits_for_too_many_syncs_is_refused() {
             world.sync(leader, 1);
         }
         world.pass_millis(110);
-        assert!(world.reply(last).is_none());
+        assert!(world.response(last).is_none());
         world.pass_millis(20);
-        let reply = world.reply(last);
-        assert!(matches!(reply, Some(Err(RequestError::Busy { .. }))), "{reply:?}");
+        let response = world.response(last);
+        assert!(matches!(response, Some(Err(RequestError::Busy { .. }))), "{response:?}");
     });
 }
 

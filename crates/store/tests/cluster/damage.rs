@@ -63,7 +63,7 @@ fn a_damaged_entry_does_not_reach_the_log() {
     let leader = world.leader().unwrap();
     let token = world.request(leader, put("k", "2"));
     world.pass_millis(100);
-    assert!(world.replies.iter().all(|(of, _)| *of != token), "no node acknowledges it");
+    assert!(world.responses.iter().all(|(of, _)| *of != token), "no node acknowledges it");
     let drops = |world: &World| {
         let nodes = world.nodes.iter().enumerate();
         let status = nodes.map(|(at, node)| node.store.as_ref().unwrap().status(world.now(at)));

@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use storage::FIRST_RANGE;
 use storage::engine::Engine;
-use store::command::request::{Consistency, Read, Reply, Request, RequestError, WriteOutcome};
+use store::command::request::{Consistency, Read, Request, RequestError, Response, WriteOutcome};
 use store::store::AdminRequest;
 use store::types::ClusterVersion;
 
@@ -60,7 +60,7 @@ fn step_clients(
     history: &mut Vec<Done>,
     stop: bool,
 ) {
-    for (token, answer) in std::mem::take(&mut world.replies) {
+    for (token, answer) in std::mem::take(&mut world.responses) {
         for client in clients.iter_mut() {
             if client.answered(world, events, history, token, &answer) {
                 break;
@@ -138,8 +138,10 @@ fn count(world: &World, history: &[Done], reached: &mut BTreeMap<&'static str, u
             (_, Outcome::Refused(RequestError::InTheFuture { .. })) => "in the future",
             (_, Outcome::Refused(RequestError::TooStale)) => "too stale",
             (_, Outcome::Refused(_)) => "expired",
-            (_, Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed { .. }))) => "condition failed",
-            (_, Outcome::Answered(Reply::Write(_))) => "written",
+            (_, Outcome::Answered(Response::Write(WriteOutcome::ConditionFailed { .. }))) => {
+                "condition failed"
+            }
+            (_, Outcome::Answered(Response::Write(_))) => "written",
             (Request::Read(Read { consistency: Consistency::Snapshot(_), .. }), _) => "snapshot read",
             (Request::Read(Read { consistency: Consistency::Stale(_), .. }), _) => "stale read",
             (Request::Read(_), _) => "read",

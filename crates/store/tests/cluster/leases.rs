@@ -6,7 +6,7 @@ use raft::{Envelope, Header, LogIndex, Peer, RangeId, Target, Time};
 use storage::{FIRST_RANGE, Ttl};
 use store::command::control::{AskTimers, ControlMessage, TimersPage};
 use store::command::request::{
-    Condition, Consistency, LeaseId, Operation, Reply, Request, RequestError, Test, Write,
+    Condition, Consistency, LeaseId, Operation, Request, RequestError, Response, Test, Write,
 };
 use store::mutant::Mutant;
 use store::store::{AdminRequest, NodeEnvelope};
@@ -35,8 +35,8 @@ impl World {
 
     fn is_alive(&mut self, lease: &LeaseId) -> bool {
         match self.routed(Request::KeepAlive(lease.clone())) {
-            Ok(Reply::KeptAlive(ttl)) => ttl.is_some(),
-            reply => panic!("{reply:?}"),
+            Ok(Response::KeptAlive(ttl)) => ttl.is_some(),
+            response => panic!("{response:?}"),
         }
     }
 
@@ -384,7 +384,7 @@ fn a_timer_of_a_follower_does_not_undo_a_keep_alive_in_flight() {
         world.tell_run_out(leader, world.applied(leader), &lease);
         world.pass_millis(50);
         world.stalled.clear();
-        assert!(matches!(world.wait_for(token), Ok(Reply::KeptAlive(Some(_)))));
+        assert!(matches!(world.wait_for(token), Ok(Response::KeptAlive(Some(_)))));
         assert!(world.is_alive(&lease));
     });
 }

@@ -9,8 +9,8 @@ use raft::{
 };
 use storage::FIRST_RANGE;
 use storage::log_store::{DiskIdentity, LogItem};
-use store::command::request::{Consistency, Reply, Request, RequestError};
-use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
+use store::command::request::{Consistency, Request, RequestError, Response};
+use store::store::{AdminError, AdminRequest, AdminResponse, Alone, NodeEnvelope};
 use store::types::ClusterVersion;
 
 use crate::cluster::node::disk;
@@ -31,7 +31,7 @@ fn an_empty_disk_waits_for_a_leader_to_name_it() {
 
     let (cluster, node) = (world::CLUSTER, World::node_id(0));
     let again = |cluster, node| AdminRequest::Bootstrap { cluster, voters: vec![(node, disk(0))] };
-    assert_eq!(world.administer(0, again(cluster, node)), Ok(AdminReply::Bootstrapped));
+    assert_eq!(world.administer(0, again(cluster, node)), Ok(AdminResponse::Bootstrapped));
     let other = again(raft::ClusterId(7), node);
     assert_eq!(world.administer(0, other), Err(AdminError::Member { cluster, node }));
     let on_other = world.administer(1, again(cluster, node));
@@ -42,7 +42,7 @@ fn an_empty_disk_waits_for_a_leader_to_name_it() {
         vec![Change::Reserve { abandon: None }, Change::AddLearner { node, disk: disk(1), boot: 1 }];
     let planned_on = world.status(0).unwrap().raft.configuration_at;
     let added = world.administer(0, AdminRequest::Change { range: FIRST_RANGE, planned_on, changes });
-    assert!(matches!(added, Ok(AdminReply::Changed(result)) if result.committed == 2));
+    assert!(matches!(added, Ok(AdminResponse::Changed(result)) if result.committed == 2));
     world.settle();
     assert_eq!(status(&world, 1).identity.member, Some((cluster, node)));
     let found = value(world.answer(1, get("k", Consistency::Linearizable)));
@@ -111,7 +111,7 @@ fn an_interrupted_bootstrap_can_be_repeated() {
         }
         world.crash(0);
         world.start(0);
-        assert_eq!(world.administer(0, request), Ok(AdminReply::Bootstrapped), "seed {seed}");
+        assert_eq!(world.administer(0, request), Ok(AdminResponse::Bootstrapped), "seed {seed}");
         written(world.done(put("k", "1")));
     }
 }
@@ -136,8 +136,8 @@ fn a_cluster_grows_from_one_node_and_transfers_its_leadership() {
             let planned_on = status.configuration_at;
             let request = AdminRequest::Change { range: FIRST_RANGE, planned_on, changes };
             match world.administer(leader, request) {
-                Ok(AdminReply::Changed(result)) => assert_eq!(result.error, None),
-                reply => panic!("{reply:?}"),
+                Ok(AdminResponse::Changed(result)) => assert_eq!(result.error, None),
+                response => panic!("{response:?}"),
             }
             world.pass_millis(600);
         }
@@ -147,7 +147,7 @@ fn a_cluster_grows_from_one_node_and_transfers_its_leadership() {
     assert_eq!(leader, 0);
     let to = World::node_id(1);
     let started = world.administer(leader, AdminRequest::Transfer { range: FIRST_RANGE, to });
-    assert_eq!(started, Ok(AdminReply::TransferStarted));
+    assert_eq!(started, Ok(AdminResponse::TransferStarted));
     for _ in 0..1_000 {
         if world.leader() != Some(0) {
             break;
@@ -190,7 +190,7 @@ fn a_new_cluster_begins_at_the_newest_version_that_all_first_voters_know() {
         world.bootstrap(3);
         // A client does not wait until the leader says that it serves writes.
         let session = (0..10_000).find_map(|n| match world.answer(n % 3, Request::OpenSession) {
-            Ok(Reply::Session(session)) => Some(session),
+            Ok(Response::Session(session)) => Some(session),
             _ => {
                 world.pass(100);
                 None

@@ -11,7 +11,6 @@ mod congestion;
 mod cost;
 mod damage;
 mod etcd;
-mod gaps;
 mod garbage;
 mod histories;
 mod leases;
@@ -29,6 +28,7 @@ mod snapshots;
 mod space;
 mod suspicion;
 mod timestamps;
+mod tombstones;
 mod transactions;
 mod watches;
 mod workers;
@@ -37,7 +37,7 @@ mod world;
 use bytes::Bytes;
 use keys::Timestamp;
 use store::command::request::{
-    self, Consistency, Operation, Query, Read, Reply, Request, Write, WriteOutcome,
+    self, Consistency, Operation, Query, Read, Request, Response, Write, WriteOutcome,
 };
 use store::mutant::{Mutant, Planted};
 
@@ -58,17 +58,17 @@ fn get(key: &str, consistency: Consistency) -> Request {
     Request::Read(Read { query, consistency })
 }
 
-fn written(reply: Reply) -> Timestamp {
-    match reply {
-        Reply::Write(WriteOutcome::Written { timestamp, .. }) => timestamp,
-        reply => panic!("{reply:?}"),
+fn written(response: Response) -> Timestamp {
+    match response {
+        Response::Write(WriteOutcome::Written { timestamp, .. }) => timestamp,
+        response => panic!("{response:?}"),
     }
 }
 
-fn value(reply: request::Result<Reply>) -> (Timestamp, Option<Bytes>) {
-    match reply {
-        Ok(Reply::Value { timestamp, found }) => (timestamp, found.map(|found| found.value)),
-        reply => panic!("{reply:?}"),
+fn value(response: request::Result<Response>) -> (Timestamp, Option<Bytes>) {
+    match response {
+        Ok(Response::Value { timestamp, found }) => (timestamp, found.map(|found| found.value)),
+        response => panic!("{response:?}"),
     }
 }
 

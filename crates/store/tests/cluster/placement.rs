@@ -7,10 +7,10 @@ use storage::FIRST_RANGE;
 use storage::engine::{Cursor, Engine, View};
 use storage::key::user_span;
 use store::command::layout::{Drain, LayoutChange, Site};
-use store::command::request::{Consistency, Reply, Request, RequestError};
+use store::command::request::{Consistency, Request, RequestError, Response};
 use store::replica::Settings;
 use store::snapshot::pace::Urgency;
-use store::store::{AdminError, AdminReply, AdminRequest, Listed, PlacementStatus, Tolerance};
+use store::store::{AdminError, AdminRequest, AdminResponse, Listed, PlacementStatus, Tolerance};
 use store::types::ClusterVersion;
 
 use crate::cluster::node::{disk, id};
@@ -50,13 +50,16 @@ impl World {
             true => AdminRequest::ChangeWithGone { planned_on, changes },
             false => AdminRequest::Change { range: FIRST_RANGE, planned_on, changes },
         };
-        let reply = self.administer(leader, request)?;
-        assert!(matches!(&reply, AdminReply::Changed(result) if result.error.is_none()), "{reply:?}");
+        let response = self.administer(leader, request)?;
+        assert!(
+            matches!(&response, AdminResponse::Changed(result) if result.error.is_none()),
+            "{response:?}"
+        );
         Ok(())
     }
 
     pub fn lay_out(&mut self, change: LayoutChange) {
-        assert_eq!(self.routed(Request::ChangeLayout(change)), Ok(Reply::Done));
+        assert_eq!(self.routed(Request::ChangeLayout(change)), Ok(Response::Done));
     }
 
     /// Restarts all nodes with the default timeouts of snapshots, in proportion to the election timeout.
@@ -126,7 +129,7 @@ fn new_nodes_take_their_share_and_every_node_knows_all_ranges() {
     world.assert_all_keys();
     let session = world.open_session();
     assert!(
-        matches!(world.routed(numbered(&KEYS, session, 1)), Ok(Reply::Write(_))),
+        matches!(world.routed(numbered(&KEYS, session, 1)), Ok(Response::Write(_))),
         "a write spans all nodes"
     );
 }
@@ -168,7 +171,7 @@ fn a_copy_for_balance_becomes_needed_if_a_voter_fails_or_the_log_grows() {
 #[test]
 fn a_range_splits_while_it_is_being_copied() {
     let causes: [fn(&mut World, String); 3] = [
-        |world, key| assert_eq!(world.routed(split(&key)), Ok(Reply::Done)),
+        |world, key| assert_eq!(world.routed(split(&key)), Ok(Response::Done)),
         |world, key| {
             let split_keys = Some(vec![bytes(&key)]);
             world.lay_out(LayoutChange::Set { replication: None, merges: None, split_keys, sites: None });
@@ -355,7 +358,7 @@ fn only_ranges_that_nobody_has_pinned_are_merged() {
     };
     world.lay_out(set(false, &[]));
     for key in ["c", "d", "e", "no range starts here"] {
-        assert_eq!(world.routed(Request::Unpin { key: bytes(key) }), Ok(Reply::Done));
+        assert_eq!(world.routed(Request::Unpin { key: bytes(key) }), Ok(Response::Done));
     }
     world.pass_millis(2_000);
     assert_eq!(world.listed().len(), 12, "merges are off");
@@ -385,7 +388,7 @@ fn drain_beside_a_full_node(mut world: World) {
     world.administer(leader, AdminRequest::Transfer { range, to: id(leaving) }).unwrap();
     world.pass_millis(2_000);
     assert!(world.listed()[0].voters.contains(&id(leaving)));
-    assert!(matches!(world.routed(put("a", "a")), Ok(Reply::Write(_))));
+    assert!(matches!(world.routed(put("a", "a")), Ok(Response::Write(_))));
 }
 
 #[test]

@@ -9,10 +9,10 @@ use storage::FIRST_RANGE;
 use storage::engine::Engine;
 use storage::key::{version, version_prefix};
 use store::command::request::{
-    self, Attempt, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Token, Write,
+    self, Attempt, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Token, Write,
 };
 use store::replica::{ReplicaStatus, Settings};
-use store::store::{AdminError, AdminReply, AdminRequest, NodeEnvelope, RangeCounts};
+use store::store::{AdminError, AdminRequest, AdminResponse, NodeEnvelope, RangeCounts};
 use store::types::ClusterVersion;
 
 use crate::cluster::node::id;
@@ -41,7 +41,7 @@ impl World {
         world.restart_with(change);
         world.bootstrap_and_upgrade();
         for key in keys {
-            assert_eq!(world.routed(split(key.as_ref())), Ok(Reply::Done));
+            assert_eq!(world.routed(split(key.as_ref())), Ok(Response::Done));
         }
         world
     }
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Sends a request, and follows the hints to its leader.
-    pub fn routed(&mut self, request: Request) -> request::Result<Reply> {
+    pub fn routed(&mut self, request: Request) -> request::Result<Response> {
         let mut at = self.leader().unwrap();
         for _ in 0..3 {
             match self.answer(at, request.clone()) {
@@ -97,7 +97,7 @@ impl World {
     }
 
     pub fn open_session(&mut self) -> Timestamp {
-        let Ok(Reply::Session(session)) = self.routed(Request::OpenSession) else { panic!("no session") };
+        let Ok(Response::Session(session)) = self.routed(Request::OpenSession) else { panic!("no session") };
         session
     }
 
@@ -153,7 +153,7 @@ fn scans_over_ranges_show_one_moment() {
         let (mut consistency, mut rows) = (Consistency::Stale(Duration::from_secs(60)), Vec::new());
         loop {
             let read = Request::Read(Read { query: Query::Scan(scan.clone()), consistency });
-            let Ok(Reply::Page { timestamp, page }) = world.routed(read) else { panic!("no page") };
+            let Ok(Response::Page { timestamp, page }) = world.routed(read) else { panic!("no page") };
             rows.extend(page.rows.into_iter().map(|row| (row.key, row.value)));
             let Some(resume) = page.resume else { break };
             if reverse {
@@ -294,7 +294,7 @@ fn a_range_without_quorum_holds_up_only_its_own_keys_and_removals() {
     assert_eq!(remove(&mut world), Err(AdminError::RangesBehind { ranges: 1 }));
     world.muted.clear();
     world.until("the moves", |world| world.ranges(node.0 as usize - 1).is_empty());
-    assert!(matches!(remove(&mut world), Ok(AdminReply::Changed(result)) if result.error.is_none()));
+    assert!(matches!(remove(&mut world), Ok(AdminResponse::Changed(result)) if result.error.is_none()));
     world.until("the removals", |world| {
         world.ranges(leader).iter().all(|of| of.raft.configuration.members.len() == 2)
     });
@@ -312,9 +312,9 @@ fn large_reads_in_one_range_do_not_starve_another() {
         store.request(now, Token(token), get("a", Consistency::Snapshot(at)));
     }
     store.request(now, last, get("z", Consistency::Snapshot(at)));
-    world.replies.clear();
+    world.responses.clear();
     world.pump(leader);
-    assert!(world.replies[..4].iter().any(|(token, _)| *token == last));
+    assert!(world.responses[..4].iter().any(|(token, _)| *token == last));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use storage::FIRST_RANGE;
 use store::command::layout::{Drain, LayoutChange, Places, RegionsChange, Rule};
-use store::command::request::{self, Consistency, Reply, Request, RequestError};
+use store::command::request::{self, Consistency, Request, RequestError, Response};
 use store::mutant::Mutant;
 use store::store::{AdminRequest, Listed, RuleState, RuleStatus};
 use store::types::ClusterVersion;
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// Returns the answer of a node, and how many round trips between regions it took.
-    fn trips(&mut self, at: usize, request: Request) -> (request::Result<Reply>, usize) {
+    fn trips(&mut self, at: usize, request: Request) -> (request::Result<Response>, usize) {
         let began = self.time;
         let answer = self.answer(at, request);
         (answer, self.time.since(began).as_millis() as usize / TRIP)
@@ -150,7 +150,7 @@ fn a_timestamp_costs_one_trip_however_busy_the_node_is_and_a_local_write_none() 
     }
     assert_eq!([(); 3].map(|()| world.put_trips("d")), [1, 0, 0]);
     world.pass_millis(2_000);
-    assert_eq!(world.put_trips("d"), 0, "the spares of an idle range stay fresh");
+    assert_eq!(world.put_trips("d"), 0, "the prefetched timestamps of an idle range stay fresh");
     assert_eq!(world.trips(world.leader_with("d"), get("d", Consistency::Latest)).1, 0);
 
     world.follow(vec![("d", rule("z", "", false))]);

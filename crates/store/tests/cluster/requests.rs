@@ -1,4 +1,4 @@
-//! Tests of reads and writes, and of their replies.
+//! Tests of reads and writes, and of their responses.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use store::store::{AdminRequest, Alone};
 use store::types::ClusterVersion;
 
 use store::command::request::{
-    Attempt, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
-    Write, WriteOutcome,
+    Attempt, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Test,
+    Token, Write, WriteOutcome,
 };
 
 use keys::Timestamp;
@@ -39,8 +39,8 @@ fn three_nodes_write_and_read() {
             Scan { start: Bytes::new(), end: Bytes::new(), reverse: false, limit: 0, keys_only: false };
         let read = Read { query: Query::Scan(scan), consistency: Consistency::Linearizable };
         match world.answer(at, Request::Read(read)) {
-            Ok(Reply::Page { page, .. }) => assert_eq!(page.rows.len(), 1),
-            reply => panic!("{reply:?}"),
+            Ok(Response::Page { page, .. }) => assert_eq!(page.rows.len(), 1),
+            response => panic!("{response:?}"),
         }
     }
     world.settle();
@@ -65,12 +65,12 @@ fn reads_slightly_ahead_wait_and_reads_far_ahead_are_refused() {
 }
 
 #[test]
-fn the_reply_bytes_of_one_output_are_bounded() {
+fn the_response_bytes_of_one_output_are_bounded() {
     let mut world = World::new(12, 3);
     world.bootstrap(3);
     let long = "x".repeat(100_000);
     let at = written(world.done(put("k", &long)));
-    let (leader, limit) = (world.leader().unwrap(), node::settings().answer_bytes);
+    let (leader, limit) = (world.leader().unwrap(), node::settings().response_bytes);
     let now = world.now(leader);
     let store = world.nodes[leader].store.as_mut().unwrap();
     for token in 0..300 {
@@ -80,8 +80,8 @@ fn the_reply_bytes_of_one_output_are_bounded() {
     let mut answered = Vec::new();
     while let Some(output) = store.poll_output(now, &mut Alone) {
         let mut bytes = 0;
-        for (token, reply) in output.replies {
-            bytes += value(reply).1.unwrap().len();
+        for (token, response) in output.responses {
+            bytes += value(response).1.unwrap().len();
             answered.push(token.0);
         }
         assert!(bytes < limit + long.len(), "{bytes} bytes in one output");
@@ -105,7 +105,7 @@ fn waiting_values_of_failed_conditions_are_bounded() {
         store.request(now, Token(token), failing.clone());
     }
     world.pump(0);
-    let answers = world.replies.iter().filter(|(token, _)| token.0 >= 1_000).map(|(_, answer)| answer);
+    let answers = world.responses.iter().filter(|(token, _)| token.0 >= 1_000).map(|(_, answer)| answer);
     let (answered, busy): (Vec<_>, Vec<_>) = answers.partition(|answer| answer.is_ok());
     assert!(busy.iter().all(|answer| matches!(answer, Err(RequestError::Busy { .. }))), "{busy:?}");
     assert_eq!((answered.len(), busy.len()), (1, 9));
@@ -126,19 +126,19 @@ fn a_delete_range_over_large_values_does_not_block_other_requests() {
     assert_eq!(last(&world), before, "the delete is not evaluated yet");
     world.request(leader, put("k", "meanwhile"));
     assert_eq!(last(&world), before.next(), "other writes are");
-    let answer = |world: &World| world.replies.iter().find(|(token, _)| *token == removal).cloned();
+    let answer = |world: &World| world.responses.iter().find(|(token, _)| *token == removal).cloned();
     while answer(&world).is_none() {
         world.pass(1_000);
     }
     match answer(&world) {
-        Some((_, Ok(Reply::Write(WriteOutcome::Written { deleted, .. })))) => assert_eq!(deleted, 21),
+        Some((_, Ok(Response::Write(WriteOutcome::Written { deleted, .. })))) => assert_eq!(deleted, 21),
         other => panic!("{other:?}"),
     }
     world.settle();
 }
 
 #[test]
-fn a_reply_that_depends_on_a_write_in_flight_waits_for_it() {
+fn a_response_that_depends_on_a_write_in_flight_waits_for_it() {
     let mut world = World::new(8, 3);
     world.bootstrap(3);
     world.done(put("k", "1"));
@@ -154,11 +154,11 @@ fn a_reply_that_depends_on_a_write_in_flight_waits_for_it() {
     };
     let failing = world.request(leader, Request::Write(write));
     world.pass_millis(50);
-    assert!(world.replies.iter().all(|(token, _)| *token != in_flight && *token != failing));
+    assert!(world.responses.iter().all(|(token, _)| *token != in_flight && *token != failing));
     // The leader is deposed, and the next leader replaces the entry in flight.
     world.pass_millis(1_000);
     let found = |world: &World, wanted| {
-        world.replies.iter().find(|(token, _)| *token == wanted).map(|(_, answer)| answer.clone())
+        world.responses.iter().find(|(token, _)| *token == wanted).map(|(_, answer)| answer.clone())
     };
     let refused = found(&world, failing);
     let is_refused = matches!(refused, Some(Err(RequestError::NotLeader { .. } | RequestError::NoLeader)));
@@ -211,7 +211,8 @@ fn a_replaced_proposal_is_reported_as_not_done() {
         }
         world.cut.clear();
         world.pass_millis(1_000);
-        let answer = world.replies.iter().find(|(token, _)| *token == lost).map(|(_, answer)| answer.clone());
+        let answer =
+            world.responses.iter().find(|(token, _)| *token == lost).map(|(_, answer)| answer.clone());
         match answer {
             Some(Err(RequestError::NotLeader { leader: Some(_) })) => replaced += 1,
             answer => assert_eq!(answer, Some(Err(RequestError::OutcomeUnknown)), "seed {seed}"),
@@ -246,13 +247,15 @@ fn settling_with_a_key_of_another_range_does_not_deny_a_write() {
         attempt: Attempt { session, number, acknowledged_below: 0 },
         key: bytes(key),
     };
-    let Ok(Reply::Write(outcome)) = world.routed(numbered(&["z"], session, 1)) else { panic!("not written") };
+    let Ok(Response::Write(outcome)) = world.routed(numbered(&["z"], session, 1)) else {
+        panic!("not written")
+    };
     assert!(matches!(world.routed(settle(1, "a")), Err(RequestError::Invalid { .. })));
     for key in ["z", "y"] {
-        assert_eq!(world.routed(settle(1, key)), Ok(Reply::Settled(Some(outcome.clone()))));
+        assert_eq!(world.routed(settle(1, key)), Ok(Response::Settled(Some(outcome.clone()))));
     }
     for key in ["a", "z"] {
-        assert_eq!(world.routed(settle(2, key)), Ok(Reply::Settled(None)));
+        assert_eq!(world.routed(settle(2, key)), Ok(Response::Settled(None)));
     }
 }
 
@@ -282,7 +285,7 @@ fn a_read_that_meets_one_lock_after_another_waits_only_once() {
     // The limit is three election timeouts of 200 ms.
     world.pass_millis(560);
     assert_eq!(world.ranges(leads(&world).unwrap())[2].locks, 1);
-    assert!(world.replies.iter().any(|(of, reply)| *of == token && reply.is_err()));
+    assert!(world.responses.iter().any(|(of, response)| *of == token && response.is_err()));
 }
 
 #[test]
@@ -299,7 +302,7 @@ fn writes_wait_through_a_transfer_instead_of_backing_off() {
         world.pass(10);
     }
     written(world.answer(new, put("k", "3")).unwrap());
-    let (_, refused) = world.replies.iter().find(|(token, _)| *token == at_old).unwrap();
+    let (_, refused) = world.responses.iter().find(|(token, _)| *token == at_old).unwrap();
     assert!(matches!(refused, Err(RequestError::NoLeader | RequestError::NotLeader { .. })), "{refused:?}");
 }
 
@@ -317,7 +320,8 @@ fn a_stalled_transfer_holds_up_a_bounded_amount_of_writes_and_no_reads() {
     world.admin(leader, AdminRequest::Transfer { range: FIRST_RANGE, to: World::node_id(to) });
     let large = put("k", &"x".repeat(1 << 20));
     let tokens: Vec<_> = (0..100).map(|_| world.request(leader, large.clone())).collect();
-    assert!(matches!(world.answer(leader, Request::Begin), Ok(Reply::Begun(_))));
-    let waiting = tokens.iter().filter(|token| world.replies.iter().all(|(answered, _)| answered != *token));
+    assert!(matches!(world.answer(leader, Request::Begin), Ok(Response::Begun(_))));
+    let waiting =
+        tokens.iter().filter(|token| world.responses.iter().all(|(answered, _)| answered != *token));
     assert_eq!(waiting.count(), node::settings().raft.uncommitted_bytes >> 20);
 }

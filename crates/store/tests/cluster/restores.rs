@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use storage::memory::{MemoryEngine, MemoryLogStore};
 use store::command::layout::LayoutChange;
-use store::command::request::{Consistency, Operation, Reply, Request, RequestError, Write};
+use store::command::request::{Consistency, Operation, Request, RequestError, Response, Write};
 use store::range::Merging;
 use store::store::SetBack;
 use store::types::ClusterVersion;
@@ -34,9 +34,9 @@ fn cluster(seed: u64, nodes: usize) -> World {
     });
     let layout =
         LayoutChange::Set { replication: Some(Some(3)), merges: None, split_keys: None, sites: None };
-    assert_eq!(world.done(Request::ChangeLayout(layout)), Reply::Done);
+    assert_eq!(world.done(Request::ChangeLayout(layout)), Response::Done);
     for key in &KEYS[1..] {
-        assert_eq!(world.done_anywhere(&split(key)), Reply::Done);
+        assert_eq!(world.done_anywhere(&split(key)), Response::Done);
     }
     world.until("three copies", |world| {
         world.is_quiescent() && world.counts().iter().map(|of| of.replicas).sum::<usize>() == 3 * KEYS.len()
@@ -46,7 +46,7 @@ fn cluster(seed: u64, nodes: usize) -> World {
 
 impl World {
     /// Tries the nodes in turn until one does a request.
-    fn done_anywhere(&mut self, request: &Request) -> Reply {
+    fn done_anywhere(&mut self, request: &Request) -> Response {
         let nodes = self.nodes.len();
         let running: Vec<_> = (0..nodes).filter(|at| self.nodes[*at].store.is_some()).collect();
         let mut answer = Err(RequestError::NoLeader);
@@ -100,15 +100,15 @@ impl World {
 
     /// Returns the values that any node serves for any key at any time during the next seconds.
     fn served_values(&mut self) -> BTreeSet<Option<Bytes>> {
-        self.replies.clear();
+        self.responses.clear();
         for _ in 0..40 {
             for (at, key) in (0..self.nodes.len()).flat_map(|at| KEYS.map(|key| (at, key))) {
                 self.request(at, get(key, Consistency::Latest));
             }
             self.pass_millis(60);
         }
-        let values = self.replies.iter().filter_map(|(_, reply)| match reply {
-            Ok(Reply::Value { found, .. }) => Some(found.clone().map(|found| found.value)),
+        let values = self.responses.iter().filter_map(|(_, response)| match response {
+            Ok(Response::Value { found, .. }) => Some(found.clone().map(|found| found.value)),
             _ => None,
         });
         values.collect()

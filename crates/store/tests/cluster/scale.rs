@@ -14,10 +14,10 @@ use storage::engine::Engine;
 use store::command::control::ControlMessage;
 use store::command::directory::{Description, Seat};
 use store::command::request::RequestError::{Busy, NoLeader, NotLeader, OutcomeUnknown};
-use store::command::request::{Reply, Request, RequestError, Token};
+use store::command::request::{Request, RequestError, Response, Token};
 use store::replica::{MAX_RANGES, Settings};
 use store::snapshot_worker;
-use store::store::{AdminError, AdminReply, AdminRequest, Routes};
+use store::store::{AdminError, AdminRequest, AdminResponse, Routes};
 use store::types::ClusterVersion;
 
 use crate::cluster::cost::Cost;
@@ -126,9 +126,9 @@ impl World {
         &mut self,
         requests: impl IntoIterator<Item = (String, Request)>,
         per_step: usize,
-    ) -> Vec<Reply> {
+    ) -> Vec<Response> {
         let mut waiting: VecDeque<_> = requests.into_iter().collect();
-        let (mut sent, mut replies) = (BTreeMap::<Token, _>::new(), Vec::new());
+        let (mut sent, mut responses) = (BTreeMap::<Token, _>::new(), Vec::new());
         let (end, mut routes) = (self.time + Duration::from_secs(600), Routes::default());
         for step in 0.. {
             if waiting.is_empty() && sent.is_empty() {
@@ -149,9 +149,9 @@ impl World {
                 }
             }
             self.pass(STEP);
-            for (token, answer) in self.replies.drain(..) {
+            for (token, answer) in self.responses.drain(..) {
                 match (sent.remove(&token), answer) {
-                    (_, Ok(reply)) => replies.push(reply),
+                    (_, Ok(response)) => responses.push(response),
                     (again, Err(NotLeader { .. } | NoLeader | Busy { .. } | OutcomeUnknown)) => {
                         waiting.extend(again)
                     }
@@ -159,7 +159,7 @@ impl World {
                 }
             }
         }
-        replies
+        responses
     }
 
     /// Splits all ranges in half, again and again, until there are `to` instead of `from`.
@@ -254,7 +254,8 @@ fn grow_work_and_fail(nodes: usize, ranges: usize, distant_ranges: usize) -> Wor
     assert!(idle.node.bytes_sent < 150 * idle.node.envelopes_sent, "a heartbeat grows with the cluster");
 
     let opened = world.send_all(vec![(String::new(), Request::OpenSession); SESSIONS], AT_ONCE);
-    let session = |reply| if let Reply::Session(session) = reply { session } else { panic!("{reply:?}") };
+    let session =
+        |response| if let Response::Session(session) = response { session } else { panic!("{response:?}") };
     let (sessions, mut number) = (opened.into_iter().map(session).collect::<Vec<_>>(), 0);
     let keys = (0..6 * SESSIONS).map(|_| key(world.random.below(ranges))).collect();
     let writing = world.phase("writing", |world| world.write(keys, &sessions, &mut number));
@@ -326,7 +327,7 @@ fn the_number_of_members_is_limited_by_what_all_of_them_can_read() {
         let planned_on = world.status(world.oracle()).unwrap().raft.configuration_at;
         let request = AdminRequest::Change { range: FIRST_RANGE, planned_on, changes: addition(at) };
         match world.administer(world.oracle(), request)? {
-            AdminReply::Changed(result) => result.error.map_or(Ok(()), |error| Err(error.into())),
+            AdminResponse::Changed(result) => result.error.map_or(Ok(()), |error| Err(error.into())),
             other => panic!("{other:?}"),
         }
     };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::Term;
-use store::command::request::{self, Consistency, Operation, Reply, Request, RequestError, Write};
+use store::command::request::{self, Consistency, Operation, Request, RequestError, Response, Write};
 use store::mutant::Mutant;
 
 use crate::cluster::ranges::bytes;
@@ -44,7 +44,7 @@ fn nodes_without_a_recent_report_are_not_short_of_space() {
     world.time = world.time + Duration::from_secs(2);
     assert_eq!(short(&world), [const { Vec::new() }; 5]);
     let token = world.request(leader, put("k", "2"));
-    assert!(!world.replies.iter().any(|(of, _)| *of == token), "{:?}", world.replies);
+    assert!(!world.responses.iter().any(|(of, _)| *of == token), "{:?}", world.responses);
 }
 
 #[test]
@@ -111,7 +111,7 @@ impl World {
     }
 
     /// Sets keys to values of a size, with the promise to free space.
-    fn put_to_free(&mut self, keys: &[&str], size: usize) -> request::Result<Reply> {
+    fn put_to_free(&mut self, keys: &[&str], size: usize) -> request::Result<Response> {
         let put = |key: &&str| Operation::Put { key: bytes(key), value: vec![0; size].into() };
         let operations = keys.iter().map(put).collect();
         self.routed(Request::Write(Write { operations, frees_space: true, ..Write::default() }))

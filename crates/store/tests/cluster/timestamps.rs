@@ -1,8 +1,9 @@
-//! Timestamps far from the oracle, at the moments at which overlapping requests and spares could go wrong.
+//! Timestamps far from the oracle, at the moments at which overlapping requests and prefetched timestamps could go
+//! wrong.
 
 use keys::Timestamp;
 use storage::FIRST_RANGE;
-use store::command::request::{Consistency, Reply, Request};
+use store::command::request::{Consistency, Request, Response};
 use store::mutant::Mutant;
 use store::store::AdminRequest;
 
@@ -25,7 +26,7 @@ fn with_far_keys(is_local: bool) -> World {
     world
 }
 
-/// The same with local rules, and with spares at hand.
+/// The same with local rules, and with prefetched timestamps at hand.
 pub fn with_local_rule() -> World {
     with_far_keys(true)
 }
@@ -33,7 +34,7 @@ pub fn with_local_rule() -> World {
 impl World {
     /// Returns a timestamp that is above all that the oracle has granted.
     fn present(&mut self) -> Timestamp {
-        let Ok(Reply::Begun(present)) = self.answer(0, Request::Begin) else { panic!("not begun") };
+        let Ok(Response::Begun(present)) = self.answer(0, Request::Begin) else { panic!("not begun") };
         present
     }
 
@@ -81,14 +82,14 @@ fn a_block_that_was_overtaken_is_not_used() {
 }
 
 #[test]
-fn a_new_leader_takes_no_spares_from_before_its_time() {
-    catches(Mutant::SpareBeforeOffice, || {
+fn a_new_leader_takes_no_prefetched_timestamps_from_before_its_time() {
+    catches(Mutant::PrefetchedBeforeOffice, || {
         let mut world = with_local_rule();
         let range = world.range_with("c").range;
         world.administer(FAR, AdminRequest::Transfer { range, to: id(1) }).unwrap();
         world.until("the transfer", |world| world.range_with("c").leader == Some(id(1)));
         world.pass_millis(2 * TRIP);
-        // The far node keeps the spares that it has for its other range.
+        // The far node keeps the prefetched timestamps that it has for its other range.
         world.delay(0, FAR, 150);
         world.pass_millis(5);
         let (read_at, _) = value(world.answer(1, get("c", Consistency::Linearizable)));
@@ -102,7 +103,7 @@ fn a_new_leader_takes_no_spares_from_before_its_time() {
 
 #[test]
 fn a_node_without_the_oracle_soon_stops_writing() {
-    catches(Mutant::SpareStays, || {
+    catches(Mutant::PrefetchedStays, || {
         let mut world = with_local_rule();
         world.muted.extend((0..3).map(|at| (FIRST_RANGE, at)));
         world.pass_millis(600);
@@ -126,7 +127,7 @@ fn a_range_is_local_only_once_it_is_split_at_the_rule() {
 
 #[test]
 fn a_write_of_a_new_session_asks_the_clock() {
-    catches(Mutant::SpareMissesSession, || {
+    catches(Mutant::PrefetchedMissesSession, || {
         let mut world = with_local_rule();
         world.delay(0, FAR, 60);
         let session = world.open_session();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use keys::Timestamp;
 use store::command::request::{
-    self, Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Test, Token,
+    self, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Test, Token,
     Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
@@ -57,7 +57,7 @@ enum Turn {
 impl World {
     fn begin(&mut self, id: u64) -> Priority {
         let follower = (self.leader().unwrap() + 1) % 3;
-        let Ok(Reply::Begun(age)) = self.answer(follower, Request::Begin) else { panic!("not begun") };
+        let Ok(Response::Begun(age)) = self.answer(follower, Request::Begin) else { panic!("not begun") };
         Priority { age, id }
     }
 
@@ -66,13 +66,13 @@ impl World {
         self.request(self.leader().unwrap(), request)
     }
 
-    pub fn reply(&self, token: Token) -> Option<request::Result<Reply>> {
-        self.replies.iter().find(|(of, _)| *of == token).map(|(_, reply)| reply.clone())
+    pub fn response(&self, token: Token) -> Option<request::Result<Response>> {
+        self.responses.iter().find(|(of, _)| *of == token).map(|(_, response)| response.clone())
     }
 
-    pub fn wait_for(&mut self, token: Token) -> request::Result<Reply> {
-        self.until("a reply", |world| world.reply(token).is_some());
-        self.reply(token).unwrap()
+    pub fn wait_for(&mut self, token: Token) -> request::Result<Response> {
+        self.until("a response", |world| world.response(token).is_some());
+        self.response(token).unwrap()
     }
 
     /// Gives a transaction its turn at "z", and returns whether a younger write still waits for it after some time.
@@ -82,8 +82,8 @@ impl World {
         if matches!(turn, Turn::Kept | Turn::KeptAndClaimed) {
             written(self.routed(put("z", "first")).unwrap());
             let Request::Write(write) = commit(own, own.age, &["z"], &["z"]) else { unreachable!() };
-            let reply = self.routed(Request::Write(Write { claims_on_conflict: true, ..write }));
-            assert!(matches!(reply, Ok(Reply::Write(WriteOutcome::Conflict { .. }))), "{reply:?}");
+            let response = self.routed(Request::Write(Write { claims_on_conflict: true, ..write }));
+            assert!(matches!(response, Ok(Response::Write(WriteOutcome::Conflict { .. }))), "{response:?}");
         }
         if turn == Turn::Awaited {
             self.routed(claim(older, "z")).unwrap();
@@ -96,7 +96,7 @@ impl World {
         }
         let younger = self.submit(put("z", "younger"));
         self.pass_millis(millis);
-        let waits = self.reply(younger).is_none();
+        let waits = self.response(younger).is_none();
         self.routed(release(own)).unwrap();
         written(self.wait_for(younger).unwrap());
         waits
@@ -125,9 +125,9 @@ fn a_conflict_names_the_key_that_was_added_or_deleted() {
         for (change, read) in [(put("q", "1"), "b..y"), (delete("q"), "q")] {
             let own = world.begin(1);
             let changed = written(world.routed(change).unwrap());
-            let reply = world.routed(commit(own, own.age, &["z", read], &["a"]));
-            let Ok(Reply::Write(WriteOutcome::Conflict { index, key, version, .. })) = reply else {
-                panic!("{reply:?}")
+            let response = world.routed(commit(own, own.age, &["z", read], &["a"]));
+            let Ok(Response::Write(WriteOutcome::Conflict { index, key, version, .. })) = response else {
+                panic!("{response:?}")
             };
             assert_eq!((index, key, version), (1, bytes("q"), changed));
             written(world.routed(commit(own, changed, &["z", read], &["a"])).unwrap());
@@ -163,8 +163,7 @@ fn limits_hold_across_ranges() {
                 .unwrap(),
         );
         world.until("the versions", World::has_no_transactions);
-        let is_too_large =
-            |reply, about| matches!(reply, Err(RequestError::TooLarge { what, .. }) if what.contains(about));
+        let is_too_large = |response, about| matches!(response, Err(RequestError::TooLarge { what, .. }) if what.contains(about));
         assert!(is_too_large(world.routed(commit(own, now, &["q.."], &["a"])), "that were read"));
         written(world.routed(commit(own, now, &["u.."], &["a"])).unwrap());
         assert!(matches!(
@@ -184,7 +183,7 @@ fn limits_hold_across_ranges() {
         assert!(is_too_large(world.routed(delete_below("r")), "deletes"));
         assert!(matches!(
             world.routed(delete_below("q")),
-            Ok(Reply::Write(WriteOutcome::Written { deleted: 4, .. }))
+            Ok(Response::Write(WriteOutcome::Written { deleted: 4, .. }))
         ));
     }
 }
@@ -214,12 +213,15 @@ fn deleted_keys_do_not_count_against_the_limits() {
         let taken = written(world.routed(delete("q49")).unwrap());
         let late = world.routed(commit(own, now, &["q..q5"], &["a"]));
         assert!(
-            matches!(&late, Ok(Reply::Write(WriteOutcome::Conflict { version, .. })) if *version == taken),
+            matches!(&late, Ok(Response::Write(WriteOutcome::Conflict { version, .. })) if *version == taken),
             "{late:?}"
         );
         written(world.routed(put("q50", "job")).unwrap());
         let cleared = world.routed(delete_range("q", "r"));
-        assert!(matches!(cleared, Ok(Reply::Write(WriteOutcome::Written { deleted: 1, .. }))), "{cleared:?}");
+        assert!(
+            matches!(cleared, Ok(Response::Write(WriteOutcome::Written { deleted: 1, .. }))),
+            "{cleared:?}"
+        );
     }
 }
 
@@ -266,12 +268,12 @@ fn a_claim_holds_up_younger_writes_until_it_is_used_released_or_expired() {
                 0 => assert!(written(world.routed(commit(own, since, &["z"], &["a", "z"])).unwrap()) > since),
                 1 => assert_eq!(
                     world.routed(Request::ReleaseClaims { priority: own, key: bytes("z") }),
-                    Ok(Reply::Done)
+                    Ok(Response::Done)
                 ),
                 _ => world.pass_millis(170),
             }
             world.pass_millis(30);
-            written(world.reply(younger).unwrap().unwrap());
+            written(world.response(younger).unwrap().unwrap());
         }
     }
 }
@@ -326,7 +328,7 @@ fn a_range_without_a_majority_holds_up_no_read_and_frees_the_keys_in_time() {
     let stuck = world.stuck_write();
     assert_eq!(value(world.routed(get("k", Consistency::Latest))).1, None);
     written(world.routed(put("l", "1")).unwrap());
-    assert_eq!(world.reply(stuck), None);
+    assert_eq!(world.response(stuck), None);
     assert!(matches!(world.wait_for(stuck), Err(RequestError::Busy { .. })));
     written(world.routed(put("k", "1")).unwrap());
 }
@@ -344,7 +346,7 @@ fn a_range_takes_no_locks_while_its_node_is_congested() {
         // The throttle has admitted the write, as that of another node would.
         congest(&mut world, 100);
         world.pass_millis(100);
-        assert_eq!((world.reply(token), world.ranges(leader)[1].locks), (None, 0));
+        assert_eq!((world.response(token), world.ranges(leader)[1].locks), (None, 0));
         congest(&mut world, 0);
         written(world.wait_for(token).unwrap());
     });
@@ -421,7 +423,7 @@ fn a_repeated_commit_is_answered_with_the_first_attempt() {
         world.submit(Request::ReleaseClaims { priority: older, key: bytes("z") });
         let first = world.wait_for(attempts[0]);
         world.pass_millis(5);
-        assert_eq!(world.reply(attempts[1]), Some(first), "{pause_millis}");
+        assert_eq!(world.response(attempts[1]), Some(first), "{pause_millis}");
     }
 }
 
@@ -462,8 +464,8 @@ fn a_part_that_is_too_large_for_a_prescan_is_not_tested_either() {
     let own = world.begin(1);
     written(world.routed(put("b", "1")).unwrap());
     // The split key ends both spans. A test of them would find the conflict.
-    let reply = world.routed(commit(own, own.age, &["a..", "b.."], &["a"]));
-    assert!(matches!(reply, Err(RequestError::TooLarge { .. })), "{reply:?}");
+    let response = world.routed(commit(own, own.age, &["a..", "b.."], &["a"]));
+    assert!(matches!(response, Err(RequestError::TooLarge { .. })), "{response:?}");
 }
 
 #[test]
@@ -492,15 +494,15 @@ fn a_conflict_can_keep_the_turn_of_a_transaction() {
             };
             assert!(matches!(
                 world.routed(attempt(own.age)),
-                Ok(Reply::Write(WriteOutcome::Conflict { .. }))
+                Ok(Response::Write(WriteOutcome::Conflict { .. }))
             ));
             let younger = world.submit(put(key, "younger"));
             world.pass_millis(12);
-            assert_eq!(world.reply(younger).is_none(), claims_on_conflict);
+            assert_eq!(world.response(younger).is_none(), claims_on_conflict);
             if claims_on_conflict {
                 let committed = written(world.routed(attempt(changed)).unwrap());
                 world.pass_millis(30);
-                assert!(written(world.reply(younger).unwrap().unwrap()) > committed);
+                assert!(written(world.response(younger).unwrap().unwrap()) > committed);
             }
         }
     }
@@ -519,10 +521,10 @@ fn a_commit_that_is_abandoned_holds_up_nobody_for_long() {
             world.routed(Request::ReleaseClaims { priority: own, key: bytes(key) }).unwrap();
         }
         world.submit(commit(older, older.age, &[], &["z"]));
-        assert!(matches!(world.wait_for(abandoned), Ok(Reply::Write(WriteOutcome::Conflict { .. }))));
+        assert!(matches!(world.wait_for(abandoned), Ok(Response::Write(WriteOutcome::Conflict { .. }))));
         let younger = world.submit(put("z", "younger"));
         world.pass_millis(if is_released { 12 } else { 70 });
-        written(world.reply(younger).unwrap().unwrap());
+        written(world.response(younger).unwrap().unwrap());
     }
 }
 
@@ -535,6 +537,6 @@ fn a_stale_page_does_not_pass_a_lock_on_a_later_page() {
     let present = world.begin(2).age;
     let scan = Scan { start: bytes("i"), end: bytes("l"), reverse: false, limit: 1, keys_only: false };
     let read = Read { query: Query::Scan(scan), consistency: Consistency::Stale(Duration::from_secs(1)) };
-    let reply = world.routed(Request::Read(read));
-    assert!(matches!(reply, Ok(Reply::Page { timestamp, .. }) if timestamp > present), "{reply:?}");
+    let response = world.routed(Request::Read(read));
+    assert!(matches!(response, Ok(Response::Page { timestamp, .. }) if timestamp > present), "{response:?}");
 }

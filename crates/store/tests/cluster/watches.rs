@@ -38,7 +38,7 @@ impl Watching {
         }
         world.pass_millis(1);
         sent.retain(|sent, token| {
-            world.reply(*sent).map(|of| watches.answered(world.time, *token, of)).is_none()
+            world.response(*sent).map(|of| watches.answered(world.time, *token, of)).is_none()
         });
     }
 
@@ -94,7 +94,7 @@ fn a_watch_gets_the_local_write_after_its_first_response() {
         let mut local = LocalKeys::default();
         local.add(watching.world.nodes[0].store.as_ref().unwrap().layout().unwrap());
         watching.watches.set_local_keys(local);
-        // The first page comes from the range before the local one. New spares are slow to arrive.
+        // The first page comes from the range before the local one. New prefetched timestamps are slow to arrive.
         watching.world.distances.insert((0, FAR), 60_000);
         let id = watching.watches.open(&Bounds { start: bytes("b"), end: bytes("d") }, None).unwrap();
         let start = watching.read(id).unwrap().checkpoint;

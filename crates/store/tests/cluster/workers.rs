@@ -26,8 +26,8 @@ impl<L: LogReader, E: Engine> Workers<L, E> for ManyThreads {
 }
 
 #[test]
-fn threads_share_the_room_for_replies_and_all_ranges_get_their_turn() {
-    let mut world = World::split_with(&KEYS[1..], |settings| settings.answer_bytes = ROOM * VALUE);
+fn threads_share_the_room_for_responses_and_all_ranges_get_their_turn() {
+    let mut world = World::split_with(&KEYS[1..], |settings| settings.response_bytes = ROOM * VALUE);
     for key in KEYS {
         world.routed(put(key, &"x".repeat(VALUE))).unwrap();
     }
@@ -43,9 +43,9 @@ fn threads_share_the_room_for_replies_and_all_ranges_get_their_turn() {
     }
     let (mut outputs, mut served) = (0, BTreeSet::new());
     while let Some(output) = store.poll_output(now, &mut ManyThreads) {
-        assert!(output.replies.len() <= ROOM, "{} replies in one output", output.replies.len());
-        for (token, reply) in output.replies {
-            assert_eq!(value(reply).1.unwrap().len(), VALUE);
+        assert!(output.responses.len() <= ROOM, "{} responses in one output", output.responses.len());
+        for (token, response) in output.responses {
+            assert_eq!(value(response).1.unwrap().len(), VALUE);
             assert!(waiting.remove(&token.0), "each request is answered once");
             served.insert(token.0 / 1_000);
         }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use raft::{Body, ClusterId, LogIndex, Message, NodeId, Payload, RangeId, RoleKind, Time};
 use storage::FIRST_RANGE;
 use storage::engine::Engine;
-use store::command::request::{self, Reply, Request, RequestError, Token};
+use store::command::request::{self, Request, RequestError, Response, Token};
 use store::range::{flushed_applied, state_hash};
 use store::replica::{Now, ReplicaStatus, Settings, SnapshotEvent};
 use store::snapshot::pace::Urgency;
 use store::snapshot_worker::ChunkMessage;
-use store::store::{AdminError, AdminReply, AdminRequest, Alone, NodeEnvelope};
+use store::store::{AdminError, AdminRequest, AdminResponse, Alone, NodeEnvelope};
 use store::types::ClusterVersion;
 
 use crate::cluster::cost::{Cost, timed};
@@ -70,9 +70,9 @@ pub struct World {
     pub urgencies: BTreeSet<Urgency>,
     /// How many of them became needed while they were sent.
     pub urged: usize,
-    pub replies: Vec<(Token, request::Result<Reply>)>,
+    pub responses: Vec<(Token, request::Result<Response>)>,
     pub blocked: Vec<Token>,
-    pub admin: Vec<(Token, Result<AdminReply, AdminError>)>,
+    pub admin: Vec<(Token, Result<AdminResponse, AdminError>)>,
     tokens: u64,
     hashes: BTreeMap<LogIndex, [u8; 32]>,
 }
@@ -106,7 +106,7 @@ impl World {
             installed: 0,
             urged: 0,
             urgencies: BTreeSet::new(),
-            replies: Vec::new(),
+            responses: Vec::new(),
             blocked: Vec::new(),
             admin: Vec::new(),
             tokens: 0,
@@ -309,7 +309,7 @@ impl World {
                 node.log.begin(batch).unwrap();
                 node.begun.push_back(seq);
             }
-            self.replies.extend(output.replies);
+            self.responses.extend(output.responses);
             self.blocked.extend(output.blocked);
             self.admin.extend(output.admin);
             if output.flush {
@@ -427,7 +427,7 @@ impl World {
     }
 
     /// Sends a request to the current leader, and retries until it is answered.
-    pub fn done(&mut self, request: Request) -> Reply {
+    pub fn done(&mut self, request: Request) -> Response {
         for _ in 0..1_000 {
             let Some(leader) = self.leader() else {
                 self.pass(5_000);
@@ -435,9 +435,9 @@ impl World {
             };
             let token = self.request(leader, request.clone());
             for _ in 0..200 {
-                if let Some((_, answer)) = self.replies.iter().find(|(of, _)| *of == token) {
+                if let Some((_, answer)) = self.responses.iter().find(|(of, _)| *of == token) {
                     match answer.clone() {
-                        Ok(reply) => return reply,
+                        Ok(response) => return response,
                         Err(RequestError::NotLeader { .. } | RequestError::Busy { .. }) => break,
                         Err(error) => panic!("{error}"),
                     }
@@ -445,21 +445,21 @@ impl World {
                 self.pass(1_000);
             }
         }
-        panic!("no reply to {request:?}");
+        panic!("no response to {request:?}");
     }
 
-    pub fn answer(&mut self, at: usize, request: Request) -> request::Result<Reply> {
+    pub fn answer(&mut self, at: usize, request: Request) -> request::Result<Response> {
         let token = self.request(at, request);
         for _ in 0..1_000 {
-            if let Some((_, answer)) = self.replies.iter().find(|(of, _)| *of == token) {
+            if let Some((_, answer)) = self.responses.iter().find(|(of, _)| *of == token) {
                 return answer.clone();
             }
             self.pass(1_000);
         }
-        panic!("no reply")
+        panic!("no response")
     }
 
-    pub fn administer(&mut self, at: usize, request: AdminRequest) -> Result<AdminReply, AdminError> {
+    pub fn administer(&mut self, at: usize, request: AdminRequest) -> Result<AdminResponse, AdminError> {
         let token = self.admin(at, request);
         for _ in 0..2_000 {
             if let Some((_, answer)) = self.admin.iter().find(|(of, _)| *of == token) {
@@ -467,7 +467,7 @@ impl World {
             }
             self.pass(1_000);
         }
-        panic!("no reply")
+        panic!("no response")
     }
 
     pub fn node_id(at: usize) -> NodeId {

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
 use raft::Time;
-use store::command::request::{self, Reply, Token};
+use store::command::request::{self, Response, Token};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 
@@ -19,7 +19,7 @@ pub(crate) trait Machine {
     /// What they need to have read.
     type Read;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>);
+    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Response>);
     fn poll_reads(&mut self, now: Time) -> Vec<(Token, Self::Read)>;
     fn take_ready(&mut self) -> impl IntoIterator<Item = Self::Id>;
     fn next_deadline(&self) -> Option<Time>;
@@ -41,10 +41,10 @@ pub(crate) struct State<M: Machine> {
 }
 
 /// Takes the reply to one read.
-pub(crate) struct Replier(Token, mpsc::UnboundedSender<(Token, request::Result<Reply>)>);
+pub(crate) struct Replier(Token, mpsc::UnboundedSender<(Token, request::Result<Response>)>);
 
 impl Replier {
-    pub(crate) fn reply(self, reply: request::Result<Reply>) {
+    pub(crate) fn reply(self, reply: request::Result<Response>) {
         // The driver ends with its runtime.
         let _ = self.1.send((self.0, reply));
     }
@@ -111,7 +111,7 @@ impl<M: Machine> Driver<M> {
     fn turn(
         &self,
         prepare: impl Fn(&mut M),
-        replies: &mut Vec<(Token, request::Result<Reply>)>,
+        replies: &mut Vec<(Token, request::Result<Response>)>,
     ) -> (Vec<(Token, M::Read)>, Option<Time>) {
         let mut state = self.state();
         let State { machine, readers, deadline } = &mut *state;

@@ -10,7 +10,7 @@ use proto::v1::consistency::Level;
 use proto::v1::error_detail::Kind;
 use storage::Ttl;
 use store::command::request::{
-    self, ChangesPage, Consistency, Content, Event, Query, Read, Reply, Request, RequestError, Versioned,
+    self, ChangesPage, Consistency, Content, Event, Query, Read, Request, RequestError, Response, Versioned,
 };
 use store::types::ClusterVersion;
 
@@ -20,7 +20,7 @@ use crate::api::Executor;
 pub(super) fn send(
     executor: &Executor,
     request: Request,
-    then: impl FnOnce(request::Result<Reply>) + Send + 'static,
+    then: impl FnOnce(request::Result<Response>) + Send + 'static,
 ) {
     let Some((request, wait)) = to_protobuf(request) else {
         let what = "a watch has made an unknown request: this is a bug, please report it".into();
@@ -61,20 +61,20 @@ fn to_protobuf(request: Request) -> Option<(ProtoRequest, Duration)> {
     }
 }
 
-fn reply(result: Option<ProtoResult>) -> request::Result<Reply> {
+fn reply(result: Option<ProtoResult>) -> request::Result<Response> {
     match result {
-        Some(ProtoResult::Begin(begun)) => Ok(Reply::Begun(Timestamp(begun.timestamp))),
+        Some(ProtoResult::Begin(begun)) => Ok(Response::Begun(Timestamp(begun.timestamp))),
         Some(ProtoResult::Get(v1::GetResponse { value, timestamp, ttl_millis, .. })) => {
             let found = value.map(|of| Versioned {
                 value: of.value,
                 version: Timestamp(of.version),
                 ttl: ttl(ttl_millis),
             });
-            Ok(Reply::Value { timestamp: Timestamp(timestamp), found })
+            Ok(Response::Value { timestamp: Timestamp(timestamp), found })
         }
         Some(ProtoResult::Changes(v1::ChangesResponse { events, closed, resume, ends_range })) => {
             let events = events.into_iter().map(event).collect();
-            Ok(Reply::Changes(ChangesPage { events, closed: Timestamp(closed), resume, ends_range }))
+            Ok(Response::Changes(ChangesPage { events, closed: Timestamp(closed), resume, ends_range }))
         }
         Some(ProtoResult::Error(error)) => Err(refusal(error)),
         _ => Err(RequestError::NoLeader),

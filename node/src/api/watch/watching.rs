@@ -5,7 +5,7 @@ use std::task::Waker;
 
 use keys::{Bounds, Timestamp};
 use raft::Time;
-use store::command::request::{self, Reply, Request, RequestError, Token};
+use store::command::request::{self, Request, RequestError, Token};
 use store::watch::{Response, Settings, Status, WatchError, WatchId, Watches};
 
 use super::{Driver, Machine, reads};
@@ -20,7 +20,7 @@ impl Machine for Watches {
     type Id = WatchId;
     type Read = Request;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>) {
+    fn answered(&mut self, now: Time, token: Token, reply: request::Result<request::Response>) {
         self.answered(now, token, reply);
     }
 

@@ -112,7 +112,7 @@ impl World {
         let host = if stray { rng.index(self.hosts.len()) } else { state.leader };
         let at = self.now + rng.range(50_000, 1_500_000);
         self.queue.push(at, Event::Request { host, client, op });
-        self.queue.push(self.now + self.plan.patience, Event::GiveUp { client, op });
+        self.queue.push(self.now + self.plan.client_timeout, Event::GiveUp { client, op });
         self.operations += 1;
         Ok(())
     }

@@ -7,7 +7,7 @@ use super::world::World;
 use crate::kit::{Condition, Violation, Weather};
 
 /// Time allowed for recovery, in election timeouts.
-const PATIENCE: u64 = 120;
+const TIMEOUT_ELECTIONS: u64 = 120;
 /// Number of operations that each client must complete after the faults.
 const PROGRESS: u64 = 3;
 /// Time for which a healthy group must keep its leader, in election timeouts.
@@ -36,7 +36,7 @@ impl World {
         self.net.heal();
         self.net.weather = Weather { loss: 0, duplicate: 0, reorder: 0, straggle: 0, ..self.plan.weather };
         let done_before = self.clients.iter().map(|client| client.done()).collect();
-        let deadline = self.now + self.plan.election * PATIENCE;
+        let deadline = self.now + self.plan.election * TIMEOUT_ELECTIONS;
         self.healing = Some(Healing { deadline, done_before, settling: false, calm: None });
         for group in &mut self.groups {
             group.settle();
@@ -65,7 +65,7 @@ impl World {
                 self.clients.iter_mut().for_each(super::client::Client::stop);
             }
             Some(trouble) if self.now > healing.deadline => {
-                let elections = PATIENCE;
+                let elections = TIMEOUT_ELECTIONS;
                 let detail = format!("{elections} election timeouts after the last fault, {trouble}");
                 return Err(Violation::new("liveness", detail));
             }
@@ -79,7 +79,7 @@ impl World {
     /// Checks that a healthy group keeps its leader. Returns true once that has been observed for long
     /// enough.
     fn stays_calm(&self, healing: &mut Healing) -> Result<bool, Violation> {
-        if self.now + self.plan.election * (PATIENCE - LATE) < healing.deadline {
+        if self.now + self.plan.election * (TIMEOUT_ELECTIONS - LATE) < healing.deadline {
             return Ok(false);
         }
         let leaders = self.groups.iter().filter_map(|group| self.leader(group.range));

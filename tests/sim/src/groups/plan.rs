@@ -50,7 +50,7 @@ pub struct Plan {
     /// Maximum pause of a client between two operations.
     pub think: u64,
     /// Time after which a client gives up.
-    pub patience: u64,
+    pub client_timeout: u64,
     /// Maximum padding of a command, in bytes.
     pub padding: u64,
     /// Maximum delay of a timer.
@@ -105,7 +105,7 @@ impl Plan {
             reads: rng.pick(&[100, 300, 500, 700]),
             stray: rng.pick(&[20, 100, 400]),
             think: rng.pick(&[5 * MILLI, 15 * MILLI, 30 * MILLI]),
-            patience: election * rng.range(1, 4),
+            client_timeout: election * rng.range(1, 4),
             padding: rng.pick(&[0, 0, 20, 200]),
             tick_late: rng.pick(&[0, 0, MILLI, election / 20]),
             end,

@@ -18,7 +18,7 @@ const RANGE: RangeId = RangeId(1);
 /// Nanoseconds between two steps.
 const STEP: u64 = 20_000_000;
 /// Maximum number of steps for a healthy group to do what it is asked.
-const PATIENCE: usize = 3_000;
+const MAX_STEPS: usize = 3_000;
 /// Number of steps after which an idle replica has everything that it knows on disk.
 const QUIET: usize = 20;
 /// Number of steps for which all replicas run together at the end.
@@ -151,7 +151,7 @@ impl Group {
                 self.start(place)?;
             }
             let wanted = self.commands + self.rng.range(1, 30);
-            for _ in 0..PATIENCE {
+            for _ in 0..MAX_STEPS {
                 if self.commands < wanted {
                     self.propose();
                     self.step();
@@ -190,7 +190,7 @@ impl Group {
 
     /// Waits until all replicas that take part follow one leader and have applied its whole log.
     fn settle(&mut self) -> Result<(), Violation> {
-        for _ in 0..PATIENCE {
+        for _ in 0..MAX_STEPS {
             self.step();
             let part = |status: &Status| status.role != RoleKind::LostDisk;
             let leader = self.statuses().find(|(_, status)| status.role == RoleKind::Leader);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use keys::Timestamp;
 use store::command::effects::Body;
-use store::command::request::{Condition, Consistency, Read, Reply, Request, Test, Write, WriteOutcome};
+use store::command::request::{Condition, Consistency, Read, Request, Response, Test, Write, WriteOutcome};
 
 use super::check::ensure;
 use super::history::{Done, Outcome, timestamp};
@@ -40,13 +40,13 @@ impl World {
         }
     }
 
-    /// Notes the barrier of a node that replies to a request.
-    pub(super) fn note_barrier(&mut self, host: usize, token: u64, reply: &Reply) {
+    /// Notes the barrier of a node that responds to a request.
+    pub(super) fn note_barrier(&mut self, host: usize, token: u64, response: &Response) {
         let request = self.waiting.get(&token).and_then(|client| self.clients[*client].request());
         if let Some(Request::Read(Read { consistency: Consistency::Linearizable, .. })) = request {
-            self.barrier
-                .reported
-                .extend(timestamp(reply).zip(self.hosts[host].store.as_ref().map(|store| store.barrier())));
+            self.barrier.reported.extend(
+                timestamp(response).zip(self.hosts[host].store.as_ref().map(|store| store.barrier())),
+            );
         }
     }
 }
@@ -58,7 +58,7 @@ impl Barrier {
             Vec::from_iter(history.iter().filter_map(|done| match (&done.request, &done.outcome) {
                 (
                     Request::Write(write),
-                    Outcome::Answered(Reply::Write(WriteOutcome::Written { timestamp, .. })),
+                    Outcome::Answered(Response::Write(WriteOutcome::Written { timestamp, .. })),
                 ) => Some((done.invoked, write, *timestamp)),
                 _ => None,
             }));

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use keys::Timestamp;
 use store::command::effects::{Body, Effects};
 use store::command::request::{
-    Consistency, Limits, Operation, Page, Query, Read, Reply, Request, RequestError, Scan, Test, Write,
+    Consistency, Limits, Operation, Page, Query, Read, Request, RequestError, Response, Scan, Test, Write,
     WriteOutcome,
 };
 
-use super::history::{Done, Outcome, Seen, earlier, timestamp};
+use super::history::{Done, Observations, Outcome, earlier, timestamp};
 use super::model::{Changes, Model, crosses, is_invalid, within};
 use crate::kit::Violation;
 
@@ -38,13 +38,13 @@ impl Check<'_> {
     /// # Errors
     /// The first invariant that is violated.
     pub fn run(&self) -> Result<u64, Violation> {
-        let seen = Seen::new(self.history);
+        let seen = Observations::new(self.history);
         let mut written = BTreeSet::new();
         let mut checked = 0;
         for done in self.history {
             match &done.outcome {
-                Outcome::Answered(reply) => {
-                    self.answer(done, reply, &seen, &mut written)?;
+                Outcome::Answered(response) => {
+                    self.answer(done, response, &seen, &mut written)?;
                     checked += 1;
                 }
                 // Only a leader gives this answer, and it has everything that any client has seen.
@@ -70,34 +70,36 @@ impl Check<'_> {
     fn answer(
         &self,
         done: &Done,
-        reply: &Reply,
-        seen: &Seen,
+        response: &Response,
+        seen: &Observations,
         written: &mut BTreeSet<Timestamp>,
     ) -> Result<(), Violation> {
         let before = seen.before(done.invoked);
-        match (&done.request, reply) {
-            (Request::Write(write), Reply::Write(outcome))
+        match (&done.request, response) {
+            (Request::Write(write), Response::Write(outcome))
                 if self.model.local.allow(write, done.invoked_at) =>
             {
                 // It follows all that its own keys have shown, and everything else after a while.
-                let at = timestamp(reply).unwrap_or_default();
+                let at = timestamp(response).unwrap_or_default();
                 let mut tested =
                     write.conditions.iter().map(|condition| Query::Get { key: condition.key.clone() });
                 let is_in_order = tested.all(|key| self.misses_nothing_shown(done, &key, at, seen));
                 ensure(is_in_order, "a local key is linearizable", || format!("{done:?}"))?;
                 self.outcome(write, outcome, seen.until(done.invoked_at, self.model.local.lifetime), written)
             }
-            (Request::Write(write), Reply::Write(outcome)) => self.outcome(write, outcome, before, written),
-            (Request::Read(read), reply) => self.read(done, read, reply, before, seen),
-            (Request::OpenSession | Request::Hold { .. }, Reply::Session(_) | Reply::Hold { .. }) => {
-                let at = timestamp(reply).unwrap_or_default();
+            (Request::Write(write), Response::Write(outcome)) => {
+                self.outcome(write, outcome, before, written)
+            }
+            (Request::Read(read), response) => self.read(done, read, response, before, seen),
+            (Request::OpenSession | Request::Hold { .. }, Response::Session(_) | Response::Hold { .. }) => {
+                let at = timestamp(response).unwrap_or_default();
                 ensure(at > before && written.insert(at), "real-time order", || format!("{done:?}"))?;
                 ensure(self.model.commands.contains_key(&at), "acknowledged writes are in the log", || {
                     format!("{done:?}")
                 })
             }
-            (Request::Begin, Reply::Begun(at))
-            | (Request::Claim { .. }, Reply::Claimed { timestamp: at, .. }) => {
+            (Request::Begin, Response::Begun(at))
+            | (Request::Claim { .. }, Response::Claimed { timestamp: at, .. }) => {
                 ensure(*at >= before, "real-time order", || format!("{done:?} follows {before:?}"))
             }
             (
@@ -105,7 +107,7 @@ impl Check<'_> {
                 | Request::ReleaseClaims { .. }
                 | Request::CloseSession { .. }
                 | Request::RaiseBarrier(_),
-                Reply::Done,
+                Response::Done,
             ) => Ok(()),
             _ => Err(Violation::new("an answer fits its request", format!("{done:?}"))),
         }
@@ -115,11 +117,11 @@ impl Check<'_> {
         &self,
         done: &Done,
         read: &Read,
-        reply: &Reply,
+        response: &Response,
         before: Timestamp,
-        seen: &Seen,
+        seen: &Observations,
     ) -> Result<(), Violation> {
-        let at = timestamp(reply).unwrap_or_default();
+        let at = timestamp(response).unwrap_or_default();
         let in_time = match read.consistency {
             Consistency::Linearizable => at >= before,
             Consistency::Snapshot(wanted) => at == wanted,
@@ -136,8 +138,8 @@ impl Check<'_> {
             }
         };
         ensure(in_time, "a read shows what was there before it", || format!("{done:?} after {before:?}"))?;
-        match (&read.query, reply) {
-            (Query::Get { key }, Reply::Value { found, .. }) => {
+        match (&read.query, response) {
+            (Query::Get { key }, Response::Value { found, .. }) => {
                 let found = found.as_ref().map(|found| (found.version, &found.value, found.ttl));
                 let expected = self
                     .model
@@ -147,7 +149,7 @@ impl Check<'_> {
                     format!("expected {expected:?}: {done:?}")
                 })
             }
-            (Query::Scan(scan), Reply::Page { page, .. }) => self.page(scan, page, at),
+            (Query::Scan(scan), Response::Page { page, .. }) => self.page(scan, page, at),
             _ => Err(Violation::new("an answer fits its request", format!("{done:?}"))),
         }
     }
@@ -169,7 +171,7 @@ impl Check<'_> {
     }
 
     /// Returns whether the state at `at` has all versions of some keys that clients had seen before a request.
-    fn misses_nothing_shown(&self, done: &Done, query: &Query, at: Timestamp, seen: &Seen) -> bool {
+    fn misses_nothing_shown(&self, done: &Done, query: &Query, at: Timestamp, seen: &Observations) -> bool {
         !self.missed(query, at).any(|write| seen.was_shown(write, done.invoked_at.saturating_sub(1)))
     }
 
@@ -356,13 +358,13 @@ impl Check<'_> {
                             | Outcome::Unknown
                     )
                 }
-                Outcome::Answered(Reply::Write(WriteOutcome::Written { timestamp: told, .. })) => {
+                Outcome::Answered(Response::Write(WriteOutcome::Written { timestamp: told, .. })) => {
                     told == timestamp
                 }
-                Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed {
+                Outcome::Answered(Response::Write(WriteOutcome::ConditionFailed {
                     timestamp: told, ..
                 })) => told == timestamp && matches!(effects.body, Body::ConditionFailed(_)),
-                Outcome::Answered(Reply::Write(conflict)) => effects.outcome().as_ref() == Some(conflict),
+                Outcome::Answered(Response::Write(conflict)) => effects.outcome().as_ref() == Some(conflict),
                 Outcome::Unknown => true,
                 Outcome::Answered(_) | Outcome::Refused(_) => false,
             };

@@ -7,7 +7,7 @@ use raft::{NodeId, RoleKind};
 use storage::FIRST_RANGE;
 use store::command::effects::{Effects, Record};
 use store::command::request::{
-    Consistency, Operation, Query, Read, Reply, Request, RequestError, Scan, Write, WriteOutcome,
+    Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Write, WriteOutcome,
 };
 use store::types::ClusterVersion;
 
@@ -158,32 +158,32 @@ impl Client {
         self.op.as_ref().map(|op| &op.request)
     }
 
-    fn note(&mut self, request: &Request, reply: &Reply) {
-        match reply {
-            Reply::Session(session) => {
+    fn note(&mut self, request: &Request, response: &Response) {
+        match response {
+            Response::Session(session) => {
                 (self.session, self.number, self.acknowledged) = (Some(*session), 1, 1)
             }
-            Reply::Write(
+            Response::Write(
                 WriteOutcome::Written { timestamp, .. } | WriteOutcome::Conflict { timestamp, .. },
             )
-            | Reply::Begun(timestamp)
-            | Reply::Claimed { timestamp, .. } => self.seen = *timestamp,
-            Reply::Settled(_)
-            | Reply::TxnStep(_)
-            | Reply::Changes(_)
-            | Reply::KeptAlive(_)
-            | Reply::Etcd(_) => {}
-            Reply::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
+            | Response::Begun(timestamp)
+            | Response::Claimed { timestamp, .. } => self.seen = *timestamp,
+            Response::Settled(_)
+            | Response::TxnStep(_)
+            | Response::Changes(_)
+            | Response::KeptAlive(_)
+            | Response::Etcd(_) => {}
+            Response::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
                 self.value = value.clone().unwrap_or_default();
             }
-            Reply::Value { timestamp, found } => {
+            Response::Value { timestamp, found } => {
                 self.seen = *timestamp;
                 if let Some(found) = found {
                     (self.version, self.value) = (found.version, found.value.clone());
                 }
             }
-            Reply::Page { timestamp, page } => {
+            Response::Page { timestamp, page } => {
                 self.seen = *timestamp;
                 if let (Request::Read(Read { query: Query::Scan(scan), .. }), Some(resume)) =
                     (request, &page.resume)
@@ -193,12 +193,12 @@ impl Client {
                     self.rest = Some((rest, *timestamp));
                 }
             }
-            Reply::Hold { id } => {
+            Response::Hold { id } => {
                 if let Request::Hold { timestamp, .. } = request {
                     self.hold = Some((*id, *timestamp));
                 }
             }
-            Reply::Done => match request {
+            Response::Done => match request {
                 Request::CloseSession { session } => self.session = self.session.filter(|own| own != session),
                 Request::ReleaseHold { .. } => self.hold = None,
                 _ => {}
@@ -289,8 +289,8 @@ impl World {
         (0..self.hosts.len()).filter(leads).collect()
     }
 
-    /// Sends the request of a watch or a holder, and returns its token. It counts as lost after `patience`.
-    pub(super) fn send_once(&mut self, request: Request, patience: u64) -> u64 {
+    /// Sends the request of a watch or a holder, and returns its token. It counts as lost after `timeout`.
+    pub(super) fn send_once(&mut self, request: Request, timeout: u64) -> u64 {
         let leaders = self.leaders_for(&request);
         let rng = &mut self.rng.client;
         let host = if leaders.is_empty() || rng.per_mille(50) {
@@ -298,17 +298,17 @@ impl World {
         } else {
             rng.pick(&leaders)
         };
-        self.send_once_to(host, request, patience)
+        self.send_once_to(host, request, timeout)
     }
 
     /// The same to a certain host.
-    pub(super) fn send_once_to(&mut self, host: usize, request: Request, patience: u64) -> u64 {
+    pub(super) fn send_once_to(&mut self, host: usize, request: Request, timeout: u64) -> u64 {
         let token = self.token();
         self.queue.push(
             self.now + self.rng.client.range(50_000, 1_500_000),
             Event::Request { host, token, request: Box::new(request) },
         );
-        self.queue.push(self.now + patience, Event::Lost { token });
+        self.queue.push(self.now + timeout, Event::Lost { token });
         token
     }
 
@@ -316,7 +316,7 @@ impl World {
     pub(super) fn answered_once(
         &mut self,
         token: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<bool, Violation> {
         Ok(self.watch_answered(token, answer)
             || self.holder_answered(token, answer)?
@@ -365,11 +365,11 @@ impl World {
         };
         let stray = !state.pinned && rng.per_mille(self.plan.stray.max(anywhere));
         let host = if stray { somewhere(&self.hosts, rng) } else { state.leader };
-        let late = if rng.per_mille(self.plan.late) { self.plan.patience * 6 } else { 1_500_000 };
+        let late = if rng.per_mille(self.plan.late) { self.plan.client_timeout * 6 } else { 1_500_000 };
         let at = self.now + rng.range(50_000, late);
         self.waiting.insert(token, client);
         self.queue.push(at, Event::Request { host, token, request: Box::new(request) });
-        self.queue.push(self.now + self.plan.patience, Event::GiveUp { client, token });
+        self.queue.push(self.now + self.plan.client_timeout, Event::GiveUp { client, token });
         if let Some(rival) = rival {
             let (at, token) = (at + self.rng.client.below(self.plan.election / 20), self.token());
             self.queue.push(at, Event::Request { host, token, request: Box::new(rival) });
@@ -443,7 +443,11 @@ impl World {
     }
 
     /// An answer arrives.
-    pub(super) fn reply(&mut self, token: u64, answer: Result<Reply, RequestError>) -> Result<(), Violation> {
+    pub(super) fn take_client_response(
+        &mut self,
+        token: u64,
+        answer: Result<Response, RequestError>,
+    ) -> Result<(), Violation> {
         if self.answered_once(token, &answer)? {
             return Ok(());
         }
@@ -451,26 +455,26 @@ impl World {
         let state = &mut self.clients[client];
         let Some(op) = state.op.as_mut().filter(|op| op.token == Some(token)) else { return Ok(()) };
         let error = match answer {
-            Ok(reply) if op.reuses_number => {
-                let detail = format!("client {client} receives {reply:?}");
+            Ok(response) if op.reuses_number => {
+                let detail = format!("client {client} receives {response:?}");
                 return Err(Violation::new("a number of a session is for one write", detail));
             }
-            Ok(Reply::Settled(None)) => {
+            Ok(Response::Settled(None)) => {
                 self.coverage.hit(Mark::SettledNever);
                 return self.given_up(client);
             }
-            Ok(reply) => {
-                let reply = match reply {
-                    Reply::Settled(Some(outcome)) => {
+            Ok(response) => {
+                let response = match response {
+                    Response::Settled(Some(outcome)) => {
                         self.coverage.hit(Mark::SettledDone);
-                        Reply::Write(outcome)
+                        Response::Write(outcome)
                     }
-                    reply => reply,
+                    response => response,
                 };
                 let request = op.request.clone();
                 state.done += 1;
-                state.note(&request, &reply);
-                self.end(client, Outcome::Answered(reply));
+                state.note(&request, &response);
+                self.end(client, Outcome::Answered(response));
                 return Ok(());
             }
             Err(error) => error,

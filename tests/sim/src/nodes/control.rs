@@ -142,7 +142,7 @@ impl World {
             return Ok(());
         }
         let votes = |message: &&Message| match &message.body {
-            Body::VoteReply(reply) => reply.granted,
+            Body::VoteReply(response) => response.granted,
             body => matches!(body, Body::Vote(_)),
         };
         match messages

@@ -3,7 +3,7 @@
 use raft::Counters;
 use store::command::effects::Body;
 use store::command::request::{
-    Consistency, Operation, Read, Reply, Request, RequestError, Write, WriteOutcome,
+    Consistency, Operation, Read, Request, RequestError, Response, Write, WriteOutcome,
 };
 use store::range::RangeKind;
 use store::replica::ReplicaStatus;
@@ -42,7 +42,7 @@ marks! {
     PacketOld => "fault: packet of an earlier process delivered",
     WireFlip => "fault: bit flipped on the wire",
     LaneStall => "fault: one stream stalled",
-    Fade => "fault: late replies, then cut off",
+    Fade => "fault: late responses, then cut off",
     DiskStall => "fault: disk stall",
     SlowDisk => "fault: slow disk",
     Congested => "fault: compactions fall behind",
@@ -266,8 +266,8 @@ impl Coverage {
                 (Request::Begin, _) => Mark::Begun,
                 (Request::Claim { .. }, _) => Mark::Claimed,
                 (Request::ReleaseClaims { .. }, _) => Mark::ClaimsReleased,
-                (_, Outcome::Answered(Reply::Write(WriteOutcome::Conflict { .. }))) => Mark::Conflict,
-                (_, Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed { .. }))) => {
+                (_, Outcome::Answered(Response::Write(WriteOutcome::Conflict { .. }))) => Mark::Conflict,
+                (_, Outcome::Answered(Response::Write(WriteOutcome::ConditionFailed { .. }))) => {
                     Mark::ConditionFailed
                 }
                 (Request::Write(Write { operations, .. }), _)
@@ -280,7 +280,7 @@ impl Coverage {
                     }
                 }
                 (Request::Write(_), _) => Mark::Written,
-                (_, Outcome::Answered(Reply::Page { page, .. })) if page.resume.is_some() => {
+                (_, Outcome::Answered(Response::Page { page, .. })) if page.resume.is_some() => {
                     if page.rows.is_empty() { Mark::EmptyPage } else { Mark::Paged }
                 }
                 (Request::Read(Read { consistency: Consistency::Snapshot(_), .. }), _) => Mark::SnapshotRead,

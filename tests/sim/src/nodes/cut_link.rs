@@ -1,7 +1,7 @@
 //! Checks progress during a fault: a cluster that has recovered loses one link between two leaders, and must go on.
 
 use bytes::Bytes;
-use store::command::request::{Operation, Reply, Request, Write, WriteOutcome};
+use store::command::request::{Operation, Request, Response, Write, WriteOutcome};
 
 use super::coverage::Mark;
 use super::event::Event;
@@ -34,7 +34,7 @@ impl World {
         self.hosts.iter_mut().filter_map(|host| host.store.as_mut()).for_each(|of| of.set_cpu_percent(100));
         // Like the default deadline. A write may wait three election timeouts for its turn, and then still has to commit
         // over a detour.
-        (self.plan.patience, self.plan.late) = (self.plan.election * 5, 0);
+        (self.plan.client_timeout, self.plan.late) = (self.plan.election * 5, 0);
         for client in 0..self.clients.len() {
             self.clients[client].resume();
             self.queue.push(self.now, Event::Wake { client });
@@ -73,7 +73,7 @@ impl World {
     pub(super) fn unwritten_across_cut(&self) -> Option<&[Bytes; 2]> {
         let link = self.healing.as_ref()?.cut_link()?;
         let crosses = |done: &&Done| match (&done.request, &done.outcome) {
-            (Request::Write(write), Outcome::Answered(Reply::Write(WriteOutcome::Written { .. }))) => {
+            (Request::Write(write), Outcome::Answered(Response::Write(WriteOutcome::Written { .. }))) => {
                 let changes = |key: &Bytes| write.operations.iter().any(|one| one.keys().contains(key));
                 done.invoked_at >= link.since && link.keys.iter().all(changes)
             }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use raft::NodeId;
-use store::command::request::{Reply, Request, RequestError};
+use store::command::request::{Request, RequestError, Response};
 use store::snapshot_worker::ChunkMessage;
 use store::store::{BatchSeq, NodeEnvelope, Planned};
 
@@ -56,7 +56,7 @@ pub enum Event {
     /// A request of a client arrives.
     Request { host: usize, token: u64, request: Box<Request> },
     /// An answer arrives at a client.
-    Reply { token: u64, answer: Box<Result<Reply, RequestError>> },
+    Response { token: u64, answer: Box<Result<Response, RequestError>> },
     /// A client gives up on an attempt.
     GiveUp { client: usize, token: u64 },
     /// A watcher reads its next response.
@@ -126,7 +126,7 @@ impl Event {
             Event::Synced { .. }
             | Event::Flushed { .. }
             | Event::Wake { .. }
-            | Event::Reply { .. }
+            | Event::Response { .. }
             | Event::GiveUp { .. }
             | Event::ReadWatch { .. }
             | Event::TickWatches { .. }

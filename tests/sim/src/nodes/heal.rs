@@ -11,9 +11,9 @@ use super::world::World;
 use crate::kit::{Condition, Violation, Weather};
 
 /// Time allowed for recovery, in election timeouts.
-const PATIENCE: u64 = 120;
+const TIMEOUT_ELECTIONS: u64 = 120;
 /// The same with an external driver, which has more to do than the operator.
-const LONG_PATIENCE: u64 = 800;
+const LONG_TIMEOUT_ELECTIONS: u64 = 800;
 /// Number of requests that each client must get answered after the faults.
 const PROGRESS: u64 = 3;
 /// Time allowed for the leaders to spread before a link is cut, in election timeouts. With single copies they cannot.
@@ -76,8 +76,8 @@ impl World {
     /// Begins a stage with its own deadline. Only what the clients get done from now on counts.
     fn begin_stage(&mut self, stage: Stage) {
         let done_before = self.clients.iter().map(|client| client.done()).collect();
-        let patience = if self.outside.is_some() { LONG_PATIENCE } else { PATIENCE };
-        let deadline = self.now + self.plan.election * patience;
+        let timeout = if self.outside.is_some() { LONG_TIMEOUT_ELECTIONS } else { TIMEOUT_ELECTIONS };
+        let deadline = self.now + self.plan.election * timeout;
         self.healing = Some(Healing { since: self.now, deadline, done_before, stage });
     }
 
@@ -92,7 +92,7 @@ impl World {
         match trouble {
             None => self.end_stage(&healing),
             Some(_) if self.now > healing.deadline && self.may_wait_for_watcher(&healing) => {
-                let deadline = self.now + self.plan.election * PATIENCE;
+                let deadline = self.now + self.plan.election * TIMEOUT_ELECTIONS;
                 self.healing = Some(Healing { deadline, ..healing });
             }
             Some(trouble) if self.now > healing.deadline => {
@@ -118,7 +118,7 @@ impl World {
         matches!(healing.stage, Stage::Settling { .. })
             && self.plan.watches.buffer_bytes == 1
             && self.watchers.behind().is_some()
-            && self.now < healing.since + self.plan.election * LONG_PATIENCE
+            && self.now < healing.since + self.plan.election * LONG_TIMEOUT_ELECTIONS
     }
 
     fn end_stage(&mut self, healing: &Healing) {

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use keys::Timestamp;
-use store::command::request::{Consistency, Reply, Request, RequestError, WriteOutcome};
+use store::command::request::{Consistency, Request, RequestError, Response, WriteOutcome};
 
 /// The outcome of a request.
 #[derive(Clone, Debug)]
 pub enum Outcome {
     /// The request was answered.
-    Answered(Reply),
+    Answered(Response),
     /// The request may have been executed, or may be later.
     Unknown,
     /// The request was not executed.
@@ -39,32 +39,36 @@ pub struct Done {
 impl Done {
     /// Returns the timestamp that the answer shows, unless that timestamp may lie before the request.
     pub fn shows_present(&self) -> Option<Timestamp> {
-        let Outcome::Answered(reply) = &self.outcome else { return None };
+        let Outcome::Answered(response) = &self.outcome else { return None };
         match &self.request {
             // A snapshot read says nothing about the present.
             Request::Read(read) if matches!(read.consistency, Consistency::Snapshot(_)) => None,
-            _ => timestamp(reply),
+            _ => timestamp(response),
         }
     }
 }
 
 /// Returns the timestamp in an answer.
-pub fn timestamp(reply: &Reply) -> Option<Timestamp> {
-    match reply {
-        Reply::Write(
+pub fn timestamp(response: &Response) -> Option<Timestamp> {
+    match response {
+        Response::Write(
             WriteOutcome::Written { timestamp, .. }
             | WriteOutcome::ConditionFailed { timestamp, .. }
             | WriteOutcome::Conflict { timestamp, .. },
         )
-        | Reply::Value { timestamp, .. }
-        | Reply::Page { timestamp, .. }
-        | Reply::Begun(timestamp)
-        | Reply::Claimed { timestamp, .. }
-        | Reply::Session(timestamp) => Some(*timestamp),
-        Reply::Hold { id } => Some(Timestamp(*id)),
+        | Response::Value { timestamp, .. }
+        | Response::Page { timestamp, .. }
+        | Response::Begun(timestamp)
+        | Response::Claimed { timestamp, .. }
+        | Response::Session(timestamp) => Some(*timestamp),
+        Response::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
-        Reply::Settled(_) => None,
-        Reply::Changes(_) | Reply::KeptAlive(_) | Reply::TxnStep(_) | Reply::Etcd(_) | Reply::Done => None,
+        Response::Settled(_) => None,
+        Response::Changes(_)
+        | Response::KeptAlive(_)
+        | Response::TxnStep(_)
+        | Response::Etcd(_)
+        | Response::Done => None,
     }
 }
 
@@ -75,14 +79,14 @@ pub fn earlier(time: u64, bound: Duration) -> u64 {
 }
 
 /// The highest timestamp that clients had seen, by event and by time.
-pub struct Seen {
+pub struct Observations {
     by_event: Vec<(u64, Timestamp)>,
     by_time: Vec<(u64, Timestamp)>,
     /// The time at which each timestamp was first seen.
     first: BTreeMap<Timestamp, u64>,
 }
 
-impl Seen {
+impl Observations {
     /// Collects what the clients of a history saw.
     pub fn new(history: &[Done]) -> Self {
         let (mut highest, mut by_event, mut by_time) = (Timestamp::ZERO, Vec::new(), Vec::new());

@@ -9,7 +9,7 @@ use keys::Timestamp;
 use storage::Ttl;
 use store::command::effects::Body;
 use store::command::request::{
-    Condition, LeaseId, Operation, Reply, Request, RequestError, Test, Write, WriteOutcome,
+    Condition, LeaseId, Operation, Request, RequestError, Response, Test, Write, WriteOutcome,
 };
 use store::mutant::Mutant;
 
@@ -158,12 +158,12 @@ impl World {
     pub(super) fn holder_answered(
         &mut self,
         token: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<bool, Violation> {
         if self.holders.pending.contains_key(&token) && answer.is_ok() && self.rng.client.per_mille(100) {
             let (at, answer) =
                 (self.now + self.rng.client.below(self.plan.election), Box::new(answer.clone()));
-            self.queue.push(at, Event::Reply { token, answer });
+            self.queue.push(at, Event::Response { token, answer });
             return Ok(true);
         }
         let Some(Sent { holder, lease, request, invoked, invoked_at }) = self.holders.pending.remove(&token)
@@ -174,7 +174,7 @@ impl World {
         let until =
             from + at_least(Duration::from_millis(self.plan.settings.limits.shortest_ttl_millis.into()));
         match (&request, lease, answer) {
-            (Request::Write(write), None, Ok(Reply::Write(WriteOutcome::Written { timestamp, .. }))) => {
+            (Request::Write(write), None, Ok(Response::Write(WriteOutcome::Written { timestamp, .. }))) => {
                 let lease = LeaseId { key: write.conditions[0].key.clone(), version: *timestamp };
                 self.holders.promised.push((lease.clone(), until));
                 self.holders.all[holder] = Holder { lease: Some(lease.clone()), is_negligent: false };
@@ -185,12 +185,12 @@ impl World {
                     .pending
                     .insert(token, Sent { holder, lease, request, invoked, invoked_at: self.now });
             }
-            (_, Some(lease), Ok(Reply::Write(WriteOutcome::Written { timestamp, .. }))) => {
+            (_, Some(lease), Ok(Response::Write(WriteOutcome::Written { timestamp, .. }))) => {
                 self.holders.fenced.push((lease, *timestamp));
             }
-            (_, Some(lease), Ok(Reply::KeptAlive(Some(_)))) => self.holders.promised.push((lease, until)),
-            (_, Some(lease), Ok(reply)) => {
-                self.coverage.hit_if(matches!(reply, Reply::Write(_)), Mark::FencedOut);
+            (_, Some(lease), Ok(Response::KeptAlive(Some(_)))) => self.holders.promised.push((lease, until)),
+            (_, Some(lease), Ok(response)) => {
+                self.coverage.hit_if(matches!(response, Response::Write(_)), Mark::FencedOut);
                 self.holders.all[holder].lease.take_if(|own| *own == lease);
                 self.holders.gone.push((lease, self.now));
             }

@@ -307,7 +307,7 @@ impl World {
         Ok(())
     }
 
-    /// Delays the replies to `host`, then cuts it off, so that what it knows of its peers is outdated but
+    /// Delays the responses to `host`, then cuts it off, so that what it knows of its peers is outdated but
     /// looks recent.
     fn fade(&mut self, host: usize, late: u64, after: u64, length: u64) {
         let others = (0..self.hosts.len()).filter(|other| *other != host);

@@ -125,13 +125,13 @@ const IN_SCENARIOS: &[Mutant] = &[
     Mutant::ReturnsAtOnce,
     Mutant::OldGrantUsed,
     Mutant::GetWaitsForOldest,
-    Mutant::SpareBeforeOffice,
-    Mutant::SpareStays,
+    Mutant::PrefetchedBeforeOffice,
+    Mutant::PrefetchedStays,
     Mutant::LocalBeyondRule,
-    Mutant::SpareMissesSession,
+    Mutant::PrefetchedMissesSession,
     Mutant::WatchStartsOpen,
-    Mutant::GapsSurviveSnapshot,
-    Mutant::GapsSurviveMerge,
+    Mutant::TombstoneSpansSurviveSnapshot,
+    Mutant::TombstoneSpansSurviveMerge,
     Mutant::ViewDuringInstall,
     Mutant::PreviousFromLaterView,
     Mutant::LeaseTooLarge,
@@ -139,7 +139,7 @@ const IN_SCENARIOS: &[Mutant] = &[
     Mutant::ExpiryIgnoresRenewal,
     Mutant::CancelsFutureWatch,
     Mutant::CatchesUpByLease,
-    Mutant::EtcdReplyByLease,
+    Mutant::EtcdResponseByLease,
 ];
 
 fn is_of_etcd(mutant: Mutant) -> bool {
@@ -173,7 +173,7 @@ impl Simulation for Nodes {
         }
         if mutant as usize >= Mutant::GrantServesLater as usize {
             return Plan::has_regions(seed)
-                && (mutant != Mutant::StepTakesSpare || Plan::has_transactions(seed));
+                && (mutant != Mutant::StepTakesPrefetched || Plan::has_transactions(seed));
         }
         if mutant as usize >= Mutant::DecidesWithoutBarrier as usize {
             return Plan::has_barrier(seed) && Plan::splits(seed);

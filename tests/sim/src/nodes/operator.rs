@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use raft::{Change, ChangeError, Configuration, LogPosition, MemberRole, NodeId, Status};
 use storage::FIRST_RANGE;
-use store::store::{AdminError, AdminReply, AdminRequest};
+use store::store::{AdminError, AdminRequest, AdminResponse};
 
 use super::coverage::Mark;
 use super::event::Event;
@@ -111,7 +111,12 @@ impl World {
     }
 
     /// A store answers an administrative request.
-    pub(super) fn operator_told(&mut self, host: usize, token: u64, answer: &Result<AdminReply, AdminError>) {
+    pub(super) fn operator_told(
+        &mut self,
+        host: usize,
+        token: u64,
+        answer: &Result<AdminResponse, AdminError>,
+    ) {
         self.trace.note(self.now, [14, host as u64, token, u64::from(answer.is_ok())], || {
             format!("h{host} answers request {token} with {answer:?}")
         });
@@ -126,14 +131,14 @@ impl World {
             return;
         }
         match answer {
-            Ok(AdminReply::Changed(result)) if result.error.is_none() => {
+            Ok(AdminResponse::Changed(result)) if result.error.is_none() => {
                 self.coverage.hit(if self.monitor.is_split() {
                     Mark::ChangedWithRanges
                 } else {
                     Mark::Changed
                 });
             }
-            Ok(AdminReply::Changed(result)) => {
+            Ok(AdminResponse::Changed(result)) => {
                 let lost = matches!(result.error, Some(ChangeError::LeadershipLost));
                 self.coverage.hit_if(lost, Mark::ChangeLost);
             }

@@ -84,7 +84,7 @@ pub struct Plan {
     /// Maximum pause of a client between two requests.
     pub think: u64,
     /// Time after which a client retries.
-    pub patience: u64,
+    pub client_timeout: u64,
     /// Maximum delay of a timer.
     pub tick_late: u64,
     /// Number of threads that share the work of a store.
@@ -194,7 +194,7 @@ impl Plan {
         (plan.threads, plan.batched) = (rng.pick(&[1, 2, 3, 8]), rng.pick(&[0, 0, 300, 900]));
         if rng.per_mille(250) {
             // Reads then wait for later outputs.
-            plan.settings.answer_bytes = rng.pick(&[1, 200]);
+            plan.settings.response_bytes = rng.pick(&[1, 200]);
         }
         let rng = &mut Rng::new(seed, 17);
         if !rng.per_mille(OVERLOADS_KEPT) {
@@ -265,7 +265,7 @@ impl Plan {
         let start = self.election * 2;
         self.faults.iter_mut().for_each(|fault| fault.at += fault.at.saturating_sub(start) / 2);
         self.end += self.end / 2;
-        self.patience = self.patience.max(self.election);
+        self.client_timeout = self.client_timeout.max(self.election);
     }
 
     fn add_moves(&mut self, rng: &mut Rng) {
@@ -388,7 +388,7 @@ impl Plan {
             stray: rng.pick(&[20, 100, 400]),
             late: rng.pick(&[0, 10, 80]),
             think: rng.pick(&[3 * MILLI, 10 * MILLI, 40 * MILLI]),
-            patience: rng.pick(&[election / 5, election, election * 2, election * 3]),
+            client_timeout: rng.pick(&[election / 5, election, election * 2, election * 3]),
             tick_late: rng.pick(&[0, 0, MILLI, election / 20]),
             threads: 1,
             batched: 0,
@@ -447,7 +447,7 @@ fn settings(rng: &mut Rng, election: u64) -> Settings {
         catch_up_bytes_per_second: rng.pick(&[Some(10_000), Some(1_000_000), None]),
         reserve_bytes: 1 << 20,
         sweep_versions: rng.pick(&[1, 2, 5, 1_000]),
-        gap_keys: 1,
+        tombstone_span_keys: 1,
         split_bytes: 0,
         split_requests_per_second: 0,
         spread_ranges: super::splits::MANY,

@@ -9,7 +9,8 @@ use raft::{LogIndex, RangeId, Term};
 use storage::FIRST_RANGE;
 use store::command::control::{ControlMessage, RequestId, TimestampRequest};
 use store::command::request::{
-    Condition, Consistency, Operation, Query, Read, Reply, Request, RequestError, Test, Write, WriteOutcome,
+    Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Test, Write,
+    WriteOutcome,
 };
 use store::command::transaction::{Lock, Message, TxnStep};
 
@@ -34,7 +35,7 @@ enum Expected {
     /// The node has applied the first range up to this index.
     Applied(LogIndex),
     /// The answer to an earlier attempt.
-    Same(Reply),
+    Same(Response),
     /// The range of a key has committed an entry at or above this timestamp, so no successor of its leader was elected
     /// before.
     Proven(Bytes, Timestamp),
@@ -137,17 +138,18 @@ impl World {
     /// Repeats the last numbered write whose keys a new boundary has separated.
     pub(super) fn probe_retry(&mut self, boundary: &Bytes) {
         let separated = self.history.iter().rev().find_map(|done| match done {
-            Done { request: Request::Write(write), outcome: Outcome::Answered(reply), .. } => {
-                (write.attempt.is_some() && crosses(write, boundary)).then(|| (write.clone(), reply.clone()))
+            Done { request: Request::Write(write), outcome: Outcome::Answered(response), .. } => {
+                (write.attempt.is_some() && crosses(write, boundary))
+                    .then(|| (write.clone(), response.clone()))
             }
             _ => None,
         });
-        if let Some((mut write, reply)) = separated
+        if let Some((mut write, response)) = separated
             && let Some((host, _)) = self.leader_of(self.monitor.range_of(write.first_key()))
         {
             write.operations.reverse();
             let token = self.probe(host, Request::Write(write));
-            self.probes.expected.insert(token, Expected::Same(reply));
+            self.probes.expected.insert(token, Expected::Same(response));
         }
     }
 
@@ -190,16 +192,16 @@ impl World {
         &mut self,
         host: usize,
         token: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<(), Violation> {
         let Some(expected) = self.probes.expected.remove(&token) else { return Ok(()) };
         let same = "a retry gets its outcome after a split";
         let (holds, rule) = match (&expected, answer) {
             (Expected::Same(_), Err(RequestError::SpansRanges { .. })) => (false, same),
             (_, Err(_)) => return Ok(()),
-            (Expected::Same(first), Ok(reply)) => {
+            (Expected::Same(first), Ok(response)) => {
                 self.coverage.hit(Mark::RetriedAcrossSplit);
-                (first == reply, same)
+                (first == response, same)
             }
             (Expected::Proven(key, issued), Ok(_)) => {
                 let replicas = self.replicas(host).into_iter();
@@ -208,12 +210,12 @@ impl World {
                 let applied = holder.map(|status| status.applied.timestamp).max();
                 (applied >= Some(*issued), "only a log proves that a transaction is unknown")
             }
-            (Expected::Unwritten, Ok(reply)) => (
-                !matches!(reply, Reply::Write(WriteOutcome::Written { .. })),
+            (Expected::Unwritten, Ok(response)) => (
+                !matches!(response, Response::Write(WriteOutcome::Written { .. })),
                 "no snapshot below the GC threshold commits",
             ),
-            (Expected::Fresh(issued), Ok(reply)) => {
-                (timestamp(reply) >= Some(*issued), "a timestamp is issued after its request arrived")
+            (Expected::Fresh(issued), Ok(response)) => {
+                (timestamp(response) >= Some(*issued), "a timestamp is issued after its request arrived")
             }
             (Expected::StillLeads(term), Ok(_)) => {
                 (!self.is_before(host, FIRST_RANGE, *term), "a deposed leader answers no write")
@@ -221,15 +223,15 @@ impl World {
             (Expected::Applied(index), Ok(_)) => {
                 (self.applied(host, FIRST_RANGE) >= *index, "a node that has caught up lacks nothing")
             }
-            (Expected::Latest(key, issued, range, term), Ok(reply)) => {
-                if let Reply::Value { timestamp, found } = reply {
+            (Expected::Latest(key, issued, range, term), Ok(response)) => {
+                if let Response::Value { timestamp, found } = response {
                     self.probes.found.push((
                         key.clone(),
                         *timestamp,
                         found.as_ref().map(|found| found.version),
                     ));
                 }
-                self.probes.gets.push((key.clone(), timestamp(reply).unwrap_or_default(), *issued));
+                self.probes.gets.push((key.clone(), timestamp(response).unwrap_or_default(), *issued));
                 (!self.is_before(host, *range, *term), "a deposed leader answers no read")
             }
         };

@@ -98,16 +98,16 @@ impl World {
                 return Ok(());
             }
         }
-        for (token, answer) in output.replies {
+        for (token, answer) in output.responses {
             self.trace.note(self.now, [11, host as u64, token.0, 0], || {
                 format!("h{host} answers {}: {answer:?}", token.0)
             });
             self.check_answer(host, token.0, &answer)?;
-            if let Ok(reply) = &answer {
-                self.note_barrier(host, token.0, reply);
+            if let Ok(response) = &answer {
+                self.note_barrier(host, token.0, response);
             }
             let at = self.now + self.rng.shell.range(100_000, 1_500_000);
-            self.queue.push(at, Event::Reply { token: token.0, answer: Box::new(answer) });
+            self.queue.push(at, Event::Response { token: token.0, answer: Box::new(answer) });
         }
         for (token, answer) in output.admin {
             self.operator_told(host, token.0, &answer);

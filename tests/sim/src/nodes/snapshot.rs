@@ -215,15 +215,15 @@ impl World {
         from: NodeId,
         message: ChunkMessage,
     ) -> Result<(), Violation> {
-        let reply = matches!(message, ChunkMessage::Reply(_));
-        self.trace.note(self.now, [22, host as u64, from.0, u64::from(reply)], || {
+        let response = matches!(message, ChunkMessage::Response(_));
+        self.trace.note(self.now, [22, host as u64, from.0, u64::from(response)], || {
             format!("the snapshot worker of h{host} receives from {from} {message:?}")
         });
         let Some(snapshot_worker) = &mut self.hosts[host].snapshot_worker else { return Ok(()) };
         if let Err(fault) = snapshot_worker.receive(from, message) {
             return self.stopped(host, &fault);
         }
-        if reply && self.strikes(host, CrashPoint::MidTransfer)? {
+        if response && self.strikes(host, CrashPoint::MidTransfer)? {
             return Ok(());
         }
         self.carry_soon(host);

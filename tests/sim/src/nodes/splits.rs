@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use keys::LOWEST_KEY;
 use raft::RangeId;
-use store::command::request::{Reply, Request, RequestError};
+use store::command::request::{Request, RequestError, Response};
 
 use super::ambush::Ambush;
 use super::coverage::Mark;
@@ -66,12 +66,12 @@ impl World {
     pub(super) fn split_answered(
         &mut self,
         token: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<(), Violation> {
         let Some(key) = self.splits.asked.remove(&token) else { return Ok(()) };
         self.trace.note(self.now, [23, token, 0, 0], || format!("split {token} at {key:?} ends: {answer:?}"));
         match answer {
-            Ok(Reply::Done) if self.monitor.model.boundaries.contains(&key) => {
+            Ok(Response::Done) if self.monitor.model.boundaries.contains(&key) => {
                 self.splits.wanted.remove(&key);
                 self.probe_retry(&key);
                 self.regret_split(key);

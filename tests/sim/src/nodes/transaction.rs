@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use keys::Timestamp;
 use store::command::request::{
-    Condition, Consistency, Query, Read, Reply, Request, RequestError, Scan, Test, Write, WriteOutcome,
+    Condition, Consistency, Query, Read, Request, RequestError, Response, Scan, Test, Write, WriteOutcome,
 };
 use store::command::transaction::{Access, Keys, Priority};
 
@@ -75,8 +75,8 @@ impl Transaction {
         Some(Request::Read(Read { query, consistency }))
     }
 
-    fn note(&mut self, request: &Request, reply: &Reply, rng: &mut Rng) {
-        let Some(since) = timestamp(reply) else { return };
+    fn note(&mut self, request: &Request, response: &Response, rng: &mut Rng) {
+        let Some(since) = timestamp(response) else { return };
         self.priority.get_or_insert(Priority { age: since, id: self.id });
         let current = &mut self.current;
         current.snapshot = Some(since);
@@ -84,8 +84,8 @@ impl Transaction {
             key: key.clone(),
             test: Test::Unchanged { since, end: end.cloned() },
         };
-        match (request, reply) {
-            (Request::Claim { access, .. }, Reply::Claimed { resume, .. }) => {
+        match (request, response) {
+            (Request::Claim { access, .. }, Response::Claimed { resume, .. }) => {
                 current.claimed.push(access.keys.start.clone());
                 current
                     .unclaimed
@@ -94,7 +94,7 @@ impl Transaction {
             (Request::Read(Read { query: Query::Get { key }, .. }), _) => {
                 current.conditions.push(unchanged(key, None));
             }
-            (Request::Read(Read { query: Query::Scan(scan), .. }), Reply::Page { page, .. }) => {
+            (Request::Read(Read { query: Query::Scan(scan), .. }), Response::Page { page, .. }) => {
                 let Scan { start, end, .. } = scan;
                 // A condition may cover more than was read.
                 let Some(resume) = page.resume.as_ref().filter(|_| rng.coin()) else {
@@ -157,16 +157,16 @@ impl World {
         let Some(mut transaction) = self.clients[client].transaction.take() else { return };
         let rng = &mut self.rng.client;
         match outcome {
-            Outcome::Answered(Reply::Write(WriteOutcome::Written { .. })) => {
+            Outcome::Answered(Response::Write(WriteOutcome::Written { .. })) => {
                 return self.coverage.hit_if(transaction.tries > 1, Mark::Repeated);
             }
-            Outcome::Answered(Reply::Write(WriteOutcome::ConditionFailed { .. }))
+            Outcome::Answered(Response::Write(WriteOutcome::ConditionFailed { .. }))
             | Outcome::Refused(RequestError::TooLarge { .. } | RequestError::Invalid { .. })
             | Outcome::Unknown => return,
-            Outcome::Answered(Reply::Write(WriteOutcome::Conflict { .. })) | Outcome::Refused(_) => {
+            Outcome::Answered(Response::Write(WriteOutcome::Conflict { .. })) | Outcome::Refused(_) => {
                 transaction.start_over(rng);
             }
-            Outcome::Answered(reply) => transaction.note(request, reply, rng),
+            Outcome::Answered(response) => transaction.note(request, response, rng),
         }
         self.clients[client].transaction = Some(transaction);
     }

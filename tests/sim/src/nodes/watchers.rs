@@ -7,7 +7,7 @@ use bytes::Bytes;
 use keys::{Bounds, Timestamp};
 use raft::Time;
 use store::command::request::{
-    Content, Event as Change, Query, Read, Reply, Request, RequestError, Token, WriteOutcome,
+    self, Content, Event as Change, Query, Read, Request, RequestError, Token, WriteOutcome,
 };
 use store::watch::{Response, Settings, WatchError, WatchId, Watches};
 
@@ -87,7 +87,7 @@ impl Watchers {
     /// sent after a checkpoint lies above it.
     pub fn check(&self, model: &Model, history: &[Done]) -> Result<(), Violation> {
         let written = |done: &Done| match done.outcome {
-            Outcome::Answered(Reply::Write(WriteOutcome::Written { timestamp, .. })) => {
+            Outcome::Answered(request::Response::Write(WriteOutcome::Written { timestamp, .. })) => {
                 Some((timestamp, done.invoked_at))
             }
             _ => None,
@@ -250,7 +250,11 @@ impl World {
     }
 
     /// Passes on an answer if it is for a watch. Returns whether it is.
-    pub(super) fn watch_answered(&mut self, token: u64, answer: &Result<Reply, RequestError>) -> bool {
+    pub(super) fn watch_answered(
+        &mut self,
+        token: u64,
+        answer: &Result<request::Response, RequestError>,
+    ) -> bool {
         let Some((node, own)) = self.watchers.pending.remove(&token) else { return false };
         let (watches, now) = (&mut self.watchers.nodes[node].watches, Time::from_nanos(self.now));
         // Another host has been removed, not the one that serves the watches.
@@ -275,7 +279,7 @@ pub fn settings(plan: &Plan, rng: &mut Rng) -> Settings {
         buffer_bytes: rng.pick(&[1, 600, 1 << 20]),
         total_bytes: rng.pick(&[1_500, 1 << 20]),
         checkpoint_interval,
-        patience: 3 * checkpoint_interval,
+        timeout: 3 * checkpoint_interval,
         poll_wait: election * rng.pick(&[1, 4]),
         retry_pause: election / 10,
         closings_per_second: rng.pick(&[200, 5_000]),

@@ -277,7 +277,7 @@ impl World {
             Event::SnapshotCalls { host, process } => self.snapshot_calls(host, process),
             Event::Wake { client } => self.wake(client),
             Event::Request { host, token, request } => self.request(host, token, *request),
-            Event::Reply { token, answer } => self.reply(token, *answer),
+            Event::Response { token, answer } => self.take_client_response(token, *answer),
             Event::GiveUp { client, token } => self.give_up(client, token),
             Event::ReadWatch { watcher } => self.read_watch(watcher),
             Event::TickWatches { node } => {

@@ -5,7 +5,7 @@ use raft::{ChangeError, LogIndex, LogPosition, Term, TransferError};
 use storage::FIRST_RANGE;
 use store::command::layout::{LayoutChange, Site};
 use store::command::request::{Request, Token};
-use store::store::{AdminError, AdminReply, AdminRequest};
+use store::store::{AdminError, AdminRequest, AdminResponse};
 
 use super::coverage::Mark;
 use super::event::{Call, Event, NodeRequest, Process, Seen, Write};
@@ -325,14 +325,14 @@ impl World {
     pub(super) fn answered(
         &mut self,
         token: u64,
-        answer: Result<AdminReply, AdminError>,
+        answer: Result<AdminResponse, AdminError>,
     ) -> Result<(), Violation> {
         let Some(Pending { process, number, host }) = self.calls.remove(&token) else { return Ok(()) };
         let result = match answer {
-            Ok(AdminReply::Changed(result)) if result.committed == 0 && result.error.is_some() => {
+            Ok(AdminResponse::Changed(result)) if result.committed == 0 && result.error.is_some() => {
                 Err(Failure::Race)
             }
-            Ok(AdminReply::Bootstrapped) => {
+            Ok(AdminResponse::Bootstrapped) => {
                 self.check_bootstrap(host.0)?;
                 Ok(0)
             }

@@ -53,7 +53,7 @@ impl Draw {
         plan.transactions = 50;
         plan.clients = rng.range(2, 3) as usize;
         plan.think = rng.pick(&[20, 60, 150]) * MILLI;
-        plan.patience = rng.pick(&[election / 2, election, election * 2]);
+        plan.client_timeout = rng.pick(&[election / 2, election, election * 2]);
         plan.end = election * rng.range(60, 140);
         plan.most_events = 3_000_000;
         plan.faults = schedule(rng, (election * 8, plan.end), election);

@@ -53,7 +53,7 @@ pub enum Step {
     /// Continues the pass.
     Continue,
     /// Receives the answer to the call with this number. After a write, it is the version of the KvCluster.
-    Reply(u64, Result<u64, Failure>),
+    Response(u64, Result<u64, Failure>),
     /// Stops waiting for that answer.
     GiveUp(u64),
 }

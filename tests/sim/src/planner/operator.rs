@@ -244,7 +244,7 @@ impl World {
             Step::Ask(node) => self.ask(at, node),
             Step::Plan => self.plan(at),
             Step::Continue => self.continue_pass(at),
-            Step::Reply(number, result) => self.on_reply(at, number, result),
+            Step::Response(number, result) => self.on_reply(at, number, result),
             Step::GiveUp(number) => {
                 if self.waits_for(at, number) {
                     self.hit(Mark::GaveUp);

@@ -256,7 +256,7 @@ impl World {
     /// Sends the answer to a call back to the process that made it.
     pub(super) fn reply(&mut self, process: Process, number: u64, result: Result<u64, Failure>) {
         let delay = self.draw.delay;
-        self.later(1, delay, Event::Step(process, Step::Reply(number, result)));
+        self.later(1, delay, Event::Step(process, Step::Response(number, result)));
     }
 
     /// Counts a mark once.

@@ -7,7 +7,7 @@ use placement::MoveStep;
 use raft::codec::MAX_MESSAGES;
 use raft::{Boot, LogIndex, MAX_MEMBERS, NodeId, RangeId};
 
-use super::{Alive, ControlMessage, Fence, Hearing, Order, RequestId, TimestampBlock, TimestampRequest};
+use super::{Alive, ControlMessage, Fence, Order, Reachability, RequestId, TimestampBlock, TimestampRequest};
 use crate::types::codec::{Malformed, Reader, Writer};
 
 const ALIVE: u8 = 1;
@@ -31,7 +31,7 @@ const LACKS_HALF: u8 = 17;
 
 // Released versions refuse a whole stream for a kind of control message that they do not know, but ignore the bounds of
 // a range that they do not have. So these kinds are written as the start key of a range that never exists.
-const HEARING: RangeId = RangeId(0);
+const REACHABILITY: RangeId = RangeId(0);
 const ASK_TIMERS: RangeId = RangeId(u64::MAX);
 const TIMERS: RangeId = RangeId(u64::MAX - 1);
 
@@ -151,8 +151,8 @@ impl Writer<'_, Vec<u8>> {
                 self.byte(TRANSACTION);
                 self.message(message);
             }
-            ControlMessage::Hearing(hearing) => {
-                self.wrap_in_bounds(HEARING, |writer| writer.hearing(hearing))
+            ControlMessage::Reachability(reachability) => {
+                self.wrap_in_bounds(REACHABILITY, |writer| writer.reachability(reachability))
             }
             ControlMessage::AskTimers(asked) => {
                 self.wrap_in_bounds(ASK_TIMERS, |writer| writer.ask_timers(asked))
@@ -173,10 +173,10 @@ impl Writer<'_, Vec<u8>> {
         self.range_with(kind, &Bounds { start: start.into(), end: Bytes::new() });
     }
 
-    fn hearing(&mut self, hearing: &Hearing) {
-        self.flag(hearing.hears_receiver);
-        self.list(&hearing.unlinked, |writer, node| writer.number(node.0));
-        self.number(hearing.next_node.0);
+    fn reachability(&mut self, reachability: &Reachability) {
+        self.flag(reachability.hears_receiver);
+        self.list(&reachability.unlinked, |writer, node| writer.number(node.0));
+        self.number(reachability.next_node.0);
     }
 
     fn range_with(&mut self, range: RangeId, bounds: &Bounds) {
@@ -234,7 +234,9 @@ impl Reader<'_> {
             QUIESCE => ControlMessage::Quiesce { range: self.range()?, last: self.position()? },
             ASK_BOUNDS => ControlMessage::AskBounds { range: self.range()? },
             BOUNDS => match (self.range()?, Bounds { start: self.sized()?, end: self.sized()? }) {
-                (HEARING, bounds) => from_bounds(&bounds, |of| of.hearing().map(ControlMessage::Hearing))?,
+                (REACHABILITY, bounds) => {
+                    from_bounds(&bounds, |of| of.reachability().map(ControlMessage::Reachability))?
+                }
                 (ASK_TIMERS, bounds) => {
                     from_bounds(&bounds, |of| of.ask_timers().map(ControlMessage::AskTimers))?
                 }
@@ -262,12 +264,12 @@ impl Reader<'_> {
         })
     }
 
-    fn hearing(&mut self) -> Result<Hearing, Malformed> {
+    fn reachability(&mut self) -> Result<Reachability, Malformed> {
         let (hears_receiver, unlinked) = (self.flag()?, self.list(|reader| reader.number().map(NodeId))?);
         if unlinked.len() > 2 * MAX_MEMBERS {
             return Err(Malformed::NotCanonical { what: "too many links" });
         }
-        Ok(Hearing { hears_receiver, unlinked, next_node: NodeId(self.number()?) })
+        Ok(Reachability { hears_receiver, unlinked, next_node: NodeId(self.number()?) })
     }
 
     fn order(&mut self) -> Result<Order, Malformed> {

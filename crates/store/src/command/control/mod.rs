@@ -81,8 +81,8 @@ pub enum ControlMessage {
     /// A message for the leader of a range.
     Transaction(Box<Message>),
     /// Sent to every member at the interval of heartbeats, to find out which links work.
-    Hearing(Hearing),
-    /// An envelope on its way around a cut link. It is only sent to nodes that send [`ControlMessage::Hearing`].
+    Reachability(Reachability),
+    /// An envelope on its way around a cut link. It is only sent to nodes that send [`ControlMessage::Reachability`].
     Relayed {
         /// The receiver of that envelope.
         to: NodeId,
@@ -93,7 +93,7 @@ pub enum ControlMessage {
 
 /// Whom the sender hears without a detour. It lists the exceptions, because all members send one to all others.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Hearing {
+pub struct Reachability {
     /// Whether it hears the receiver.
     pub hears_receiver: bool,
     /// The nodes that it does not hear, or that do not hear it.
@@ -102,7 +102,7 @@ pub struct Hearing {
     pub next_node: NodeId,
 }
 
-impl Hearing {
+impl Reachability {
     /// Returns whether the sender and another member hear each other.
     pub(crate) fn is_linked(&self, node: NodeId) -> bool {
         node < self.next_node && !self.unlinked.contains(&node)
@@ -184,7 +184,7 @@ pub struct TimestampBlock {
 impl ControlMessage {
     /// Returns whether the control message never takes a detour.
     pub(crate) fn is_direct(&self) -> bool {
-        matches!(self, ControlMessage::Hearing(_) | ControlMessage::Relayed { .. })
+        matches!(self, ControlMessage::Reachability(_) | ControlMessage::Relayed { .. })
     }
 
     /// Returns about how many bytes the control message takes in memory.
@@ -203,7 +203,7 @@ impl ControlMessage {
                 }
                 ControlMessage::AskTimers(asked) => asked.size(),
                 ControlMessage::Timers(page) => page.size(),
-                ControlMessage::Hearing(hearing) => size_of_val(&hearing.unlinked[..]),
+                ControlMessage::Reachability(reachability) => size_of_val(&reachability.unlinked[..]),
                 ControlMessage::Relayed { envelope, .. } => envelope.len(),
                 _ => 0,
             }

@@ -1,6 +1,7 @@
 //! Limits of requests.
 
-/// What a request may hold and a reply may return. `docs/reference/configuration.md` lists the limits that can be set.
+/// What a request may hold and a response may return. `docs/reference/configuration.md` lists the limits that can be
+/// set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
     /// The maximum length of a key in bytes.

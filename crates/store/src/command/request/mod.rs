@@ -1,4 +1,4 @@
-//! Requests to a range, and the replies to them. `node` converts them from and to protobuf.
+//! Requests to a range, and the responses to them. `node` converts them from and to protobuf.
 
 mod changes;
 mod error;
@@ -29,7 +29,7 @@ use crate::command::etcd;
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
 
-/// The caller's name for a request; it comes back with the reply.
+/// The caller's name for a request; it comes back with the response.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Token(pub u64);
 
@@ -107,9 +107,9 @@ pub enum Request {
         id: u64,
     },
     /// Raise the barrier to at least this number. Whoever still finds it lower has an earlier timestamp than any write
-    /// that is sent after the reply.
+    /// that is sent after the response.
     RaiseBarrier(u64),
-    /// Create or move a bookmark. The reply has the id of its hold, which [`Request::ReleaseHold`] takes.
+    /// Create or move a bookmark. The response has the id of its hold, which [`Request::ReleaseHold`] takes.
     SetBookmark {
         /// The id of the bookmark with the same name, if there is one.
         replaces: Option<u64>,
@@ -208,9 +208,9 @@ impl Call {
     }
 }
 
-/// The reply to a request that was not refused.
+/// The response to a request that was not refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Reply {
+pub enum Response {
     /// The outcome of a write.
     Write(WriteOutcome),
     /// The outcome of a write that was asked about. None: it did not take effect, and never will.
@@ -237,7 +237,7 @@ pub enum Reply {
     Begun(Timestamp),
     /// Keys were claimed.
     Claimed {
-        /// As for [`Reply::Begun`]. While the claim lasts, only older transactions change the keys after it.
+        /// As for [`Response::Begun`]. While the claim lasts, only older transactions change the keys after it.
         timestamp: Timestamp,
         /// Where the span goes on in another range, which needs a claim of its own.
         resume: Option<Bytes>,
@@ -257,27 +257,27 @@ pub enum Reply {
     Done,
 }
 
-impl Reply {
+impl Response {
     /// The bytes of keys and values in it.
     pub(crate) fn size(&self) -> usize {
         match self {
-            Reply::Value { found, .. } => found.as_ref().map_or(0, |found| found.value.len()),
-            Reply::Page { page, .. } => page.rows.iter().map(|row| row.key.len() + row.value.len()).sum(),
-            Reply::Write(WriteOutcome::ConditionFailed { value, .. })
-            | Reply::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
+            Response::Value { found, .. } => found.as_ref().map_or(0, |found| found.value.len()),
+            Response::Page { page, .. } => page.rows.iter().map(|row| row.key.len() + row.value.len()).sum(),
+            Response::Write(WriteOutcome::ConditionFailed { value, .. })
+            | Response::Settled(Some(WriteOutcome::ConditionFailed { value, .. })) => {
                 value.as_ref().map_or(0, Bytes::len)
             }
-            Reply::Changes(page) => page.events.iter().map(Event::size).sum(),
-            Reply::TxnStep(step) => step.size(),
-            Reply::Etcd(outcome) => (**outcome).as_ref().map_or(0, etcd::Response::size),
-            Reply::Write(_)
-            | Reply::Settled(_)
-            | Reply::KeptAlive(_)
-            | Reply::Begun(_)
-            | Reply::Claimed { .. }
-            | Reply::Session(_)
-            | Reply::Hold { .. }
-            | Reply::Done => 0,
+            Response::Changes(page) => page.events.iter().map(Event::size).sum(),
+            Response::TxnStep(step) => step.size(),
+            Response::Etcd(outcome) => (**outcome).as_ref().map_or(0, etcd::Response::size),
+            Response::Write(_)
+            | Response::Settled(_)
+            | Response::KeptAlive(_)
+            | Response::Begun(_)
+            | Response::Claimed { .. }
+            | Response::Session(_)
+            | Response::Hold { .. }
+            | Response::Done => 0,
         }
     }
 }
@@ -285,8 +285,8 @@ impl Reply {
 /// A result whose error is a refusal.
 pub type Result<T> = std::result::Result<T, RequestError>;
 
-/// What a reply depends on: entries that were still in flight when the request was evaluated. The reply waits until
-/// they are applied.
+/// What a response depends on: entries that were still in flight when the request was evaluated. The response waits
+/// until they are applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Depends {
     /// Every entry up to here must be applied first.

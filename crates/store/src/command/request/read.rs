@@ -34,9 +34,9 @@ pub enum Query {
 /// How fresh the state that is read has to be.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Consistency {
-    /// The state at some moment between the request and its reply.
+    /// The state at some moment between the request and its response.
     Linearizable,
-    /// The same, for a caller that ignores the timestamp of the reply. A get then does not need the oracle.
+    /// The same, for a caller that ignores the timestamp of the response. A get then does not need the oracle.
     Latest,
     /// The state at this timestamp, which never changes.
     Snapshot(Timestamp),

@@ -20,7 +20,7 @@ use crate::command::etcd::{
 };
 use crate::command::request::{Limits, Requester};
 use crate::mutant::{Mutant, planted};
-use crate::range::{GapView, Gaps, StateError};
+use crate::range::{SkippingView, StateError, TombstoneSpans};
 
 /// The longest TTL in seconds, as in etcd.
 const MAX_TTL: i64 = 9_000_000_000;
@@ -30,7 +30,7 @@ pub(in crate::range) struct Leader<'a, E> {
     pub(in crate::range) state: &'a EtcdState,
     pub(in crate::range) pending: &'a Pending,
     pub(in crate::range) engine: &'a E,
-    pub(in crate::range) gaps: &'a Gaps,
+    pub(in crate::range) tombstone_spans: &'a TombstoneSpans,
     pub(in crate::range) limits: &'a Limits,
 }
 
@@ -90,9 +90,9 @@ impl<E: Engine> Leader<'_, E> {
         }
     }
 
-    fn keyspace(&self) -> Keyspace<'_, GapView<E::View>> {
+    fn keyspace(&self) -> Keyspace<'_, SkippingView<E::View>> {
         Keyspace::new(
-            self.gaps.view(self.engine.view()),
+            self.tombstone_spans.view(self.engine.view()),
             &self.pending.changes,
             self.limits.etcd_keys,
             self.limits.entry_bytes,
@@ -102,7 +102,7 @@ impl<E: Engine> Leader<'_, E> {
     fn draft<T>(
         &self,
         by: Requester,
-        run: impl FnOnce(&mut Draft<'_, GapView<E::View>>) -> Result<T, Failure>,
+        run: impl FnOnce(&mut Draft<'_, SkippingView<E::View>>) -> Result<T, Failure>,
     ) -> Result<(Update, T), Failure> {
         let leases = |id| self.pending.lease(self.state, id);
         let mut draft = Draft::new(self.keyspace(), self.revisions(), &leases, by, self.limits);

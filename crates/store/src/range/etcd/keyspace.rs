@@ -16,7 +16,8 @@ use crate::command::etcd::{Error, KeyRange, KeyValue, Revision};
 use crate::range::read::{self, Left};
 use crate::range::{ReadBudget, StateError};
 
-/// The limit of keys is this many times higher if deleted ones are included. Those in known gaps never count.
+/// The limit of keys is this many times higher if deleted ones are included. Those in known tombstone spans never
+/// count.
 const WITH_DELETED: usize = 10;
 
 /// The keyspace as one request sees it, and how much more of it that request may read.
@@ -47,7 +48,7 @@ impl<'a, V: View> Keyspace<'a, V> {
     }
 
     /// Returns how many more bytes the request may keep.
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn memory_budget(&self) -> usize {
         self.most_bytes.saturating_sub(self.bytes)
     }
 
@@ -141,7 +142,7 @@ impl<'a, V: View> Keyspace<'a, V> {
 
     /// Returns all keys that exist at a revision.
     pub(super) fn list(&mut self, keys: &KeyRange, at: Revision) -> Result<Vec<Row>, Failure> {
-        let mut rows = Rows::new(self.room());
+        let mut rows = Rows::new(self.memory_budget());
         self.scan(keys, at, |key, put| rows.push(key, put))?;
         self.keep(rows.key_bytes)?;
         Ok(rows.found)
@@ -155,15 +156,15 @@ pub(super) type Row = (Bytes, Indexed);
 pub(super) struct Rows {
     pub(super) found: Vec<Row>,
     pub(super) key_bytes: usize,
-    room: usize,
+    memory_budget: usize,
 }
 
 impl Rows {
     /// About what a key takes in a response or in an entry besides its bytes.
     pub(super) const AROUND: usize = 32;
 
-    pub(super) fn new(room: usize) -> Self {
-        Self { found: Vec::new(), key_bytes: 0, room }
+    pub(super) fn new(memory_budget: usize) -> Self {
+        Self { found: Vec::new(), key_bytes: 0, memory_budget }
     }
 
     /// Keeps only the first keys in an order.
@@ -177,6 +178,6 @@ impl Rows {
     pub(super) fn push(&mut self, key: &[u8], put: Indexed) -> ControlFlow<()> {
         self.key_bytes += key.len() + Self::AROUND;
         self.found.push((Bytes::copy_from_slice(key), put));
-        if self.key_bytes > self.room { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.key_bytes > self.memory_budget { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }

@@ -2,26 +2,26 @@
 //! the first range, which every node has.
 //!
 //! ```text
-//!   state     what a replica keeps in memory, and how it applies an update
-//!   tables    the index by key and the history by revision, which are only in the engine
-//!   pending   the updates in flight on a leader
-//!   keyspace  finds keys in the tables, with changes that are not applied on top
-//!   select    reads a range of keys: filters, order, limit and count
-//!   draft     runs a transaction, and collects its changes
-//!   commands  evaluates the other commands: compaction, leases and imports
-//!   reader    reads a view, on any thread
-//!   counts    remembers how many keys are left for the next page
-//!   history   reads changes in the order of their revisions
-//!   sweep     removes what the GC threshold has passed
-//!   founding  writes the keyspace of a restored or recovered cluster
+//!   state         what a replica keeps in memory, and how it applies an update
+//!   tables        the index by key and the history by revision, which are only in the engine
+//!   pending       the updates in flight on a leader
+//!   keyspace      finds keys in the tables, with changes that are not applied on top
+//!   select        reads a range of keys: filters, order, limit and count
+//!   draft         runs a transaction, and collects its changes
+//!   commands      evaluates the other commands: compaction, leases and imports
+//!   reader        reads a view, on any thread
+//!   counts        remembers how many keys are left for the next page
+//!   history       reads changes in the order of their revisions
+//!   sweep         removes what the GC threshold has passed
+//!   new_keyspace  writes the keyspace of a restored or recovered cluster
 //! ```
 
 mod commands;
 mod counts;
 mod draft;
-mod founding;
 mod history;
 mod keyspace;
+mod new_keyspace;
 mod pending;
 mod reader;
 mod select;
@@ -31,9 +31,9 @@ mod tables;
 
 pub(super) use commands::Leader;
 pub use counts::Counts;
-pub use founding::NewKeyspace;
 pub use history::Event;
 pub(crate) use history::{changes_page, event_at};
+pub use new_keyspace::NewKeyspace;
 pub(super) use pending::Pending;
 pub use reader::Reader;
 pub use state::{EtcdState, Lease};

@@ -54,10 +54,10 @@ impl<V: View> Reader<V> {
         self.revisions
     }
 
-    fn keyspace(&self, room: usize) -> Result<Keyspace<'static, V>, Error> {
+    fn keyspace(&self, memory_budget: usize) -> Result<Keyspace<'static, V>, Error> {
         match self.revisions.import {
             Some(_) => Err(Error::Importing),
-            None => Ok(Keyspace::new(self.view.clone(), &NOTHING_IN_FLIGHT, usize::MAX, room)),
+            None => Ok(Keyspace::new(self.view.clone(), &NOTHING_IN_FLIGHT, usize::MAX, memory_budget)),
         }
     }
 
@@ -72,28 +72,30 @@ impl<V: View> Reader<V> {
         Ok(asked_revision(range, &self.revisions)?.unwrap_or(self.revisions.current))
     }
 
-    /// Reads keys into at most `room` bytes. A `known_count` from [`Counts`](super::Counts) saves counting them.
+    /// Reads keys into at most `memory_budget` bytes. A `known_count` from [`Counts`](super::Counts) saves counting
+    /// them.
     ///
     /// # Errors
     /// The read is refused, or the replica must stop.
     pub fn range(
         &self,
         range: &Range,
-        room: usize,
+        memory_budget: usize,
         known_count: Option<i64>,
     ) -> Result<RangeResult, Failure> {
-        self.keyspace(room)?.select(range, self.revision_for(range)?, known_count)
+        self.keyspace(memory_budget)?.select(range, self.revision_for(range)?, known_count)
     }
 
-    /// Runs a transaction that [only reads](Txn::is_read_only), with at most `room` bytes for its results.
+    /// Runs a transaction that [only reads](Txn::is_read_only), with at most `memory_budget` bytes for its results.
     ///
     /// # Errors
     /// The transaction is refused, or the replica must stop.
-    pub fn txn(&self, txn: &Txn, room: usize) -> Result<TxnResult, Failure> {
+    pub fn txn(&self, txn: &Txn, memory_budget: usize) -> Result<TxnResult, Failure> {
         debug_assert!(txn.is_read_only());
         txn.check()?;
         let limits = Limits::default();
-        Draft::new(self.keyspace(room)?, self.revisions, &|_| None, Requester::default(), &limits).run(txn)
+        Draft::new(self.keyspace(memory_budget)?, self.revisions, &|_| None, Requester::default(), &limits)
+            .run(txn)
     }
 
     /// Returns the first keys at a revision, up to `limit` of them or about `bytes`, and whether more follow. It serves

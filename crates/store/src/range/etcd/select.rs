@@ -61,7 +61,7 @@ impl<V: View> Keyspace<'_, V> {
             false if needs_all => usize::MAX,
             false => kept,
         };
-        let (mut rows, mut count) = (Rows::new(self.room()), 0);
+        let (mut rows, mut count) = (Rows::new(self.memory_budget()), 0);
         self.scan(&range.keys, at, |key, put| {
             count += 1;
             if rows.found.len() / 2 >= kept && !is_by_value {

@@ -19,7 +19,7 @@ impl<E: Engine> Evaluator<'_, E> {
             state: self.state.etcd(),
             pending: &self.overlay.etcd,
             engine: self.engine,
-            gaps: self.gaps,
+            tombstone_spans: self.tombstone_spans,
             limits: self.limits,
         }
     }

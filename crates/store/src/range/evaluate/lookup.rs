@@ -54,7 +54,7 @@ impl<'a, E: Engine> Lookup<'a, E> {
         self.seen_at = self.seen_at.max(timestamp);
     }
 
-    /// Returns the entries that must be applied before a reply may show what was seen.
+    /// Returns the entries that must be applied before a response may show what was seen.
     pub(super) fn depends(&self) -> Depends {
         Depends { on: self.seen }
     }

@@ -1,4 +1,4 @@
-//! Evaluation of requests on the leader. The result is either effects to propose, or an immediate reply.
+//! Evaluation of requests on the leader. The result is either effects to propose, or an immediate response.
 //!
 //! Requests are evaluated on the state that the log will lead to: the applied state with the [`Overlay`] on top. The
 //! order of evaluation is the order of the log, so no locks are held until an entry commits.
@@ -38,7 +38,7 @@ use self::lookup::Lookup;
 use self::session::{Known, repeated};
 use super::overlay::Overlay;
 use super::state::RangeState;
-use super::{Gaps, RangeError, StateError};
+use super::{RangeError, StateError, TombstoneSpans};
 use crate::command::effects::{Body, Change, ConditionFailed, Conflict, Effects, Record, Written, encode};
 use crate::command::request::limited::ENTRY;
 use crate::command::request::{Depends, Limits, RequestError, Write, WriteOutcome};
@@ -49,12 +49,12 @@ use crate::types::{ClusterVersion, TimestampSource};
 /// The result of evaluating a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Evaluated<T = WriteOutcome> {
-    /// An entry must be proposed. The reply follows once it is applied.
+    /// An entry must be proposed. The response follows once it is applied.
     Propose(Proposal),
-    /// No entry is needed. The reply may be sent once everything that it depends on is applied *and* the leadership was
-    /// confirmed after the request arrived, as for a read.
-    Reply {
-        /// The outcome to reply with.
+    /// No entry is needed. The response may be sent once everything that it depends on is applied *and* the leadership
+    /// was confirmed after the request arrived, as for a read.
+    Response {
+        /// The outcome to respond with.
         outcome: T,
         /// The entries that the outcome depends on.
         depends: Depends,
@@ -65,7 +65,7 @@ impl Evaluated {
     pub(crate) fn is_conflict(&self) -> bool {
         match self {
             Evaluated::Propose(proposal) => matches!(proposal.effects.body, Body::Conflict(_)),
-            Evaluated::Reply { outcome, .. } => matches!(outcome, WriteOutcome::Conflict { .. }),
+            Evaluated::Response { outcome, .. } => matches!(outcome, WriteOutcome::Conflict { .. }),
         }
     }
 }
@@ -90,8 +90,8 @@ pub struct Evaluator<'a, E> {
     pub overlay: &'a Overlay,
     /// The engine with the applied data.
     pub engine: &'a E,
-    /// The known gaps in these data.
-    pub gaps: &'a Gaps,
+    /// The known tombstone spans in these data.
+    pub tombstone_spans: &'a TombstoneSpans,
     /// The limits of requests.
     pub limits: &'a Limits,
     /// For a user range: this node's copy of the system range. Results count only if the copy holds everything that was
@@ -164,7 +164,7 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(match self.known(attempt, lookup)? {
             Known::Recorded(recorded, on) => {
                 let outcome = repeated(attempt, request, recorded)?;
-                ControlFlow::Break(Evaluated::Reply { outcome, depends: Depends { on } })
+                ControlFlow::Break(Evaluated::Response { outcome, depends: Depends { on } })
             }
             Known::Nothing(record) => {
                 let is_understood = self.state.cluster_version() >= ClusterVersion::SETTLES;
@@ -204,7 +204,7 @@ impl<E: Engine> Evaluator<'_, E> {
             Found::Value(value) => WriteOutcome::ConditionFailed { timestamp, index, version, value },
             Found::Conflict(key) => WriteOutcome::Conflict { timestamp, index, key, version },
         };
-        Ok(Evaluated::Reply { outcome, depends: lookup.depends() })
+        Ok(Evaluated::Response { outcome, depends: lookup.depends() })
     }
 
     pub(crate) fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {

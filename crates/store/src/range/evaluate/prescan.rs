@@ -32,7 +32,7 @@ const FEW: usize = 4;
 pub struct Prescan {
     /// The epoch of the range. After a split, another part of the write may lie in it.
     epoch: u64,
-    left: VecDeque<Look>,
+    left: VecDeque<Check>,
     /// The spans that must be unchanged, by the index of their condition.
     read: BTreeMap<u32, ReadSpan>,
     /// The number of keys with a value that were found in them.
@@ -79,7 +79,7 @@ impl ReadSpan {
 }
 
 #[derive(Debug)]
-enum Look {
+enum Check {
     Condition(u32, Condition),
     /// The index of a condition on a span.
     Read(u32),
@@ -91,12 +91,12 @@ enum Look {
 impl Prescan {
     /// Returns whether a write reads more than a few keys.
     pub(super) fn is_worth_it(write: &Write) -> bool {
-        let looks = write.operations.iter().map(|operation| match operation {
+        let checks = write.operations.iter().map(|operation| match operation {
             Operation::Put { .. } | Operation::PutWithTtl { .. } => 0,
             Operation::Delete { .. } => 1,
             Operation::DeleteRange { .. } => FEW + 1,
         });
-        write.conditions.len() + looks.sum::<usize>() > FEW
+        write.conditions.len() + checks.sum::<usize>() > FEW
             || write.conditions.iter().any(|of| matches!(of.test, Test::Unchanged { end: Some(_), .. }))
     }
 
@@ -105,17 +105,18 @@ impl Prescan {
         let removed = singles.into_iter().filter(|change| change.value.is_none());
         let singles: BTreeSet<Bytes> = removed.map(|change| change.key).collect();
         let mut read = BTreeMap::new();
-        let looks = (0..).zip(conditions).map(|(index, condition)| match &condition.test {
+        let checks = (0..).zip(conditions).map(|(index, condition)| match &condition.test {
             Test::Unchanged { since, end: Some(end) } => {
                 let keys = Bounds { start: condition.key.clone(), end: end.clone() };
                 let changed = Changed::NothingBefore(condition.key.clone());
                 read.insert(index, ReadSpan { keys, since: *since, changed });
-                Look::Read(index)
+                Check::Read(index)
             }
-            _ => Look::Condition(index, condition.clone()),
+            _ => Check::Condition(index, condition.clone()),
         });
-        let looks = looks.chain(singles.iter().cloned().map(Look::Key));
-        let left = looks.chain(ranges.iter().cloned().map(|(start, end)| Look::Range(start, end))).collect();
+        let checks = checks.chain(singles.iter().cloned().map(Check::Key));
+        let left =
+            checks.chain(ranges.iter().cloned().map(|(start, end)| Check::Range(start, end))).collect();
         let (present, holding) = (BTreeSet::new(), BTreeSet::new());
         Self {
             epoch,
@@ -144,7 +145,7 @@ impl Prescan {
                 return Ok(false);
             }
             let looked_at = match look {
-                Look::Condition(index, condition) => {
+                Check::Condition(index, condition) => {
                     let found = read::newest(view, &condition.key)?;
                     let bytes = found.as_ref().map_or(0, |found| found.value.len());
                     if conditions::holds(&condition.test, found.as_ref()) {
@@ -152,8 +153,8 @@ impl Prescan {
                     }
                     effort(bytes)
                 }
-                Look::Read(index) => self.look_for_changes(view, limits, index, left)?,
-                Look::Key(key) => {
+                Check::Read(index) => self.look_for_changes(view, limits, index, left)?,
+                Check::Key(key) => {
                     let found = read::size(view, &key)?;
                     if found.is_some() {
                         self.present.insert(key);
@@ -161,7 +162,7 @@ impl Prescan {
                     effort(found.unwrap_or_default())
                 }
                 // Ranges come last, so nothing else is left to read.
-                Look::Range(start, end) => match self.pass(view, limits, (start, end), left) {
+                Check::Range(start, end) => match self.pass(view, limits, (start, end), left) {
                     Err(RangeError::Refused(error)) => {
                         self.too_large = Some(error);
                         return Ok(true);
@@ -192,7 +193,7 @@ impl Prescan {
         let changed = read::first_change(view, &rest, span.since, &mut budget, &mut self.read_keys)?;
         if is_within(self.read_keys) {
             if matches!(changed, Changed::NothingBefore(_)) {
-                self.left.push_front(Look::Read(index));
+                self.left.push_front(Check::Read(index));
             }
             span.changed = changed;
         }
@@ -219,7 +220,7 @@ impl Prescan {
         within(PASSED, self.passed, limits.looked_at)?;
         within(REMOVAL_BYTES, self.bytes, limits.entry_bytes)?;
         if let Left::From(next) = left {
-            self.left.push_front(Look::Range(next.into(), end));
+            self.left.push_front(Check::Range(next.into(), end));
         }
         Ok(budget.effort())
     }

@@ -24,8 +24,8 @@ pub(super) enum Known {
 }
 
 impl<E: Engine> Evaluator<'_, E> {
-    /// Settles a session's write: returns its outcome, or `None` if it was not done and never will be. The reply has to
-    /// wait like the reply to a write.
+    /// Settles a session's write: returns its outcome, or `None` if it was not done and never will be. The response has
+    /// to wait like the response to a write.
     ///
     /// # Errors
     /// Nothing is known about the write any more, or the cluster version does not allow giving up writes yet.
@@ -46,10 +46,10 @@ impl<E: Engine> Evaluator<'_, E> {
         let lookup = Lookup::new(self.state, self.overlay, self.engine, None);
         match self.known(attempt, &lookup)? {
             Known::Recorded(Recorded { outcome, .. }, on) => {
-                Ok(Evaluated::Reply { outcome, depends: Depends { on } })
+                Ok(Evaluated::Response { outcome, depends: Depends { on } })
             }
             Known::Nothing(_) if planted(Mutant::SettledWithoutRecord) => {
-                Ok(Evaluated::Reply { outcome: None, depends: lookup.depends() })
+                Ok(Evaluated::Response { outcome: None, depends: lookup.depends() })
             }
             // An attempt that is still on its way must find a record, so that it is not executed.
             Known::Nothing(record) => self

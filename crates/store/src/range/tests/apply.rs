@@ -113,9 +113,9 @@ fn results_name_the_entry_and_its_timestamp() {
         &[command(1, 10, written(None)), command(2, 11, Body::OpenSession { owner: None })],
     )
     .unwrap();
-    let reply = &applied.commands[0];
-    assert_eq!(reply.position, LogPosition::new(LogIndex(1), Term(1)));
-    assert_eq!(reply.outcome.as_ref().map(super::fixture::timestamp), Some(Timestamp(10)));
+    let response = &applied.commands[0];
+    assert_eq!(response.position, LogPosition::new(LogIndex(1), Term(1)));
+    assert_eq!(response.outcome.as_ref().map(super::fixture::timestamp), Some(Timestamp(10)));
     assert_eq!((applied.commands[1].timestamp, applied.commands[1].outcome.as_ref()), (Timestamp(11), None));
 }
 

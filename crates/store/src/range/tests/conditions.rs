@@ -8,7 +8,7 @@ use crate::range::Overlay;
 fn checked(leader: &mut Leader, test: Test) -> Option<(Timestamp, Option<bytes::Bytes>)> {
     match leader.try_write(put_if([condition("k", test)], "other", "x")).unwrap() {
         crate::range::Evaluated::Propose(_) => None,
-        crate::range::Evaluated::Reply { outcome, .. } => match outcome {
+        crate::range::Evaluated::Response { outcome, .. } => match outcome {
             WriteOutcome::ConditionFailed { index: 0, version, value, .. } => Some((version, value)),
             other => panic!("{other:?}"),
         },

@@ -11,8 +11,8 @@ use crate::command::request::{
     Attempt, Condition, Limits, Operation, RequestError, Test, Versioned, Write, WriteOutcome,
 };
 use crate::range::{
-    AppliedCommand, Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, StateError, apply,
-    read,
+    AppliedCommand, Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, StateError,
+    TombstoneSpans, apply, read,
 };
 use crate::types::{ClusterVersion, MedianClock};
 
@@ -63,7 +63,17 @@ impl Leader {
         call: impl FnOnce(&Evaluator<'_, MemoryEngine>, &mut MedianClock) -> T,
     ) -> T {
         let Self { state, overlay, engine, limits, clock, .. } = self;
-        call(&Evaluator { state, overlay, engine, gaps: &Gaps::new(1), limits, system: None }, clock)
+        call(
+            &Evaluator {
+                state,
+                overlay,
+                engine,
+                tombstone_spans: &TombstoneSpans::new(1),
+                limits,
+                system: None,
+            },
+            clock,
+        )
     }
 
     /// Appends a proposal to the log.
@@ -86,9 +96,9 @@ impl Leader {
     /// Commits and applies the whole log.
     pub(super) fn commit(&mut self) -> Vec<AppliedCommand> {
         let from = self.state.applied().position.index.0 as usize;
-        let replies = write(&self.engine, &mut self.state, &self.log[from..]);
+        let responses = write(&self.engine, &mut self.state, &self.log[from..]);
         self.overlay.applied(self.state.applied().position.index);
-        replies
+        responses
     }
 
     pub(super) fn try_write(&mut self, write: Write) -> Result<Evaluated, RangeError> {
@@ -107,14 +117,14 @@ impl Leader {
     pub(super) fn propose(&mut self, write: Write) -> LogIndex {
         match self.try_write(write).unwrap() {
             Evaluated::Propose(proposal) => self.accept(proposal).index,
-            reply => panic!("not proposed: {reply:?}"),
+            response => panic!("not proposed: {response:?}"),
         }
     }
 
     /// Evaluates a write that must need no entry. Returns the outcome, and the index that it depends on.
     pub(super) fn answer(&mut self, write: Write) -> (WriteOutcome, LogIndex) {
         match self.try_write(write).unwrap() {
-            Evaluated::Reply { outcome, depends } => (outcome, depends.on),
+            Evaluated::Response { outcome, depends } => (outcome, depends.on),
             proposal => panic!("proposed: {proposal:?}"),
         }
     }

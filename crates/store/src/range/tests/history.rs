@@ -18,7 +18,7 @@ use crate::command::request::{Limits, RequestError, Write, WriteOutcome};
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::read::Reader;
 use crate::range::{
-    Evaluated, Evaluator, Gaps, Overlay, Proposal, RangeError, RangeState, Tick, apply, state_hash,
+    Evaluated, Evaluator, Overlay, Proposal, RangeError, RangeState, Tick, TombstoneSpans, apply, state_hash,
 };
 use crate::types::{ClusterVersion, MedianClock};
 
@@ -129,7 +129,7 @@ impl History {
                 state,
                 overlay: &self.overlay,
                 engine,
-                gaps: &Gaps::new(1),
+                tombstone_spans: &TombstoneSpans::new(1),
                 limits: &self.limits,
                 system: None,
             },
@@ -162,14 +162,14 @@ impl History {
             (Expected::Refused(refusal), Err(RangeError::Refused(error))) => {
                 assert_eq!(refusal, Refusal::from(&error), "{write:?}");
             }
-            (Expected::Stored(outcome), Ok(Evaluated::Reply { outcome: answer, depends })) => {
+            (Expected::Stored(outcome), Ok(Evaluated::Response { outcome: answer, depends })) => {
                 assert_eq!(outcome, answer);
                 let attempt = write.attempt.unwrap();
                 let session = &self.models[depends.on.0 as usize].sessions[&attempt.session];
                 let kept = session.writes.get(&attempt.number).and_then(|kept| kept.outcome.as_ref());
                 assert_eq!(kept, Some(&outcome), "the outcome may still be lost");
             }
-            (Expected::Unmet(unmet), Ok(Evaluated::Reply { outcome, depends })) if !is_numbered => {
+            (Expected::Unmet(unmet), Ok(Evaluated::Response { outcome, depends })) if !is_numbered => {
                 self.check_failure(&write, &unmet, outcome, depends.on.0 as usize);
             }
             (Expected::Unmet(unmet), Ok(Evaluated::Propose(proposal))) if is_numbered => {
@@ -182,7 +182,7 @@ impl History {
         }
     }
 
-    /// Checks that the reply is correct in every state from the one that it waits for, whatever is lost after that.
+    /// Checks that the response is correct in every state from the one that it waits for, whatever is lost after that.
     fn check_failure(&self, write: &Write, unmet: &Unmet, outcome: WriteOutcome, on: usize) {
         let Unmet { index, version, value } = unmet.clone();
         let timestamp = self.models[on].timestamp;
@@ -284,7 +284,7 @@ impl History {
         let settled = self.evaluate(|evaluator, clock| evaluator.settle(&attempt, b"", clock));
         match (expected, settled) {
             (Err(refusal), Err(RangeError::Refused(error))) => assert_eq!(refusal, Refusal::from(&error)),
-            (Ok(Some(kept)), Ok(Evaluated::Reply { outcome, depends })) => {
+            (Ok(Some(kept)), Ok(Evaluated::Response { outcome, depends })) => {
                 assert_eq!(outcome, kept.outcome);
                 let session = &self.models[depends.on.0 as usize].sessions[&attempt.session];
                 assert_eq!(session.writes.get(&attempt.number), Some(&kept), "the outcome may still be lost");
@@ -361,9 +361,9 @@ impl History {
         let to = self.committed.min(from + most);
         let applied = apply(&mut replica.state, &self.log[from.min(to)..to]).unwrap();
         replica.engine.write(applied.batch).unwrap();
-        for reply in applied.commands {
-            let model = &self.models[reply.position.index.0 as usize];
-            assert_eq!((reply.timestamp, &reply.outcome), (model.timestamp, &model.outcome));
+        for response in applied.commands {
+            let model = &self.models[response.position.index.0 as usize];
+            assert_eq!((response.timestamp, &response.outcome), (model.timestamp, &model.outcome));
         }
         if at == self.leader {
             self.overlay.applied(replica.state.applied().position.index);

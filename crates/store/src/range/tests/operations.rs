@@ -11,7 +11,7 @@ fn changes(leader: &mut Leader, write: Write) -> (Vec<Change>, u64) {
             let Body::Written(written) = proposal.effects.body else { panic!("no write") };
             (written.changes, written.deleted)
         }
-        reply => panic!("not proposed: {reply:?}"),
+        response => panic!("not proposed: {response:?}"),
     }
 }
 

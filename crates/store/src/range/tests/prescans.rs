@@ -122,7 +122,7 @@ fn a_prescan_ends_if_the_write_examines_too_many_keys() {
     // A condition that does not hold takes precedence over the limit.
     let conditions = vec![Condition { key: "a".into(), test: Test::Absent }];
     let answer = evaluate(Write { conditions, ..write });
-    assert!(matches!(answer, Ok(Evaluated::Reply { outcome: WriteOutcome::ConditionFailed { .. }, .. })));
+    assert!(matches!(answer, Ok(Evaluated::Response { outcome: WriteOutcome::ConditionFailed { .. }, .. })));
 }
 
 #[test]

@@ -296,7 +296,7 @@ fn a_write_that_was_given_up_is_never_executed() {
     for _ in 0..3 {
         let refused = leader.refused(write(session, 1, 1));
         assert_eq!(refused, RequestError::GivenUp { session, number: 1 });
-        assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Reply { outcome: None, .. })));
+        assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Response { outcome: None, .. })));
         leader.commit();
         leader.state = load(&leader.engine).unwrap();
     }
@@ -310,17 +310,17 @@ fn settling_a_completed_write_returns_its_outcome() {
     let mut leader = full(10);
     let session = leader.open_session();
     let index = leader.propose(write(session, 1, 1));
-    let Ok(Evaluated::Reply { outcome, depends }) = leader.settle(session, 1) else { panic!("not found") };
+    let Ok(Evaluated::Response { outcome, depends }) = leader.settle(session, 1) else { panic!("not found") };
     assert_eq!(depends.on, index, "the outcome may still be lost");
     assert_eq!(leader.commit()[0].outcome, outcome);
     assert!(
-        matches!(leader.settle(session, 1), Ok(Evaluated::Reply { outcome: again, .. }) if again == outcome)
+        matches!(leader.settle(session, 1), Ok(Evaluated::Response { outcome: again, .. }) if again == outcome)
     );
     // The same applies to a failed condition.
     let failing = put_if([condition("k", Test::Absent)], "k", "x");
     let failed = leader.done(numbered(failing, session, 2, 1));
     let settled = leader.settle(session, 2);
-    assert!(matches!(settled, Ok(Evaluated::Reply { outcome: Some(outcome), .. }) if outcome == failed));
+    assert!(matches!(settled, Ok(Evaluated::Response { outcome: Some(outcome), .. }) if outcome == failed));
 }
 
 #[test]
@@ -369,7 +369,7 @@ fn no_new_effects_are_proposed_to_the_first_release() {
     let needs_upgrade = RangeError::Refused(RequestError::NeedsUpgrade { needed, present });
     assert_eq!(leader.settle(session, 2), Err(needs_upgrade.clone()));
     // A recorded outcome can still be returned.
-    assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Reply { outcome: Some(_), .. })));
+    assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Response { outcome: Some(_), .. })));
     let close = leader.evaluate(|evaluator, clock| evaluator.close_session(session, clock));
     assert_eq!(close, Err(needs_upgrade));
     // A record from before the upgrade matches any request with its number.

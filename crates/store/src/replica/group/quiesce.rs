@@ -67,7 +67,8 @@ impl Replica {
                 .members
                 .iter()
                 .filter(|(node, _)| context.peers.liveness.is_alive(**node));
-            out.control_messages
+            out.network
+                .control_messages
                 .extend(members.map(|(&node, member)| (Target { node, disk: member.disk }, message.clone())));
         }
     }

@@ -96,7 +96,8 @@ impl Replica {
             let reading = voters.entry(node).or_default();
             if reading.begin_attempt(context.now.time, applied, context.settings.raft.heartbeat) {
                 let asked = AskTimers { range, applied: reading.applied, after: reading.after.clone() };
-                out.control_messages
+                out.network
+                    .control_messages
                     .push((Target { node, disk: member.disk }, ControlMessage::AskTimers(asked)));
             }
         }

@@ -5,11 +5,11 @@ use storage::engine::Engine;
 use super::fitting;
 use crate::command::effects::Body;
 use crate::command::etcd::{Command, Update};
-use crate::command::request::{Call, LeaseId, Reply, Request, RequestError, Token};
+use crate::command::request::{Call, LeaseId, Request, RequestError, Response, Token};
 use crate::mutant::{Mutant, planted};
 use crate::range::Proposal;
 use crate::replica::oracle::Job;
-use crate::replica::requests::{HeldReply, Refused, Waiting};
+use crate::replica::requests::{HeldResponse, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::types::{ClusterVersion, LeaseName};
 
@@ -20,7 +20,7 @@ pub(in crate::replica) struct KeepAlives(Vec<Call>);
 impl KeepAlives {
     /// Returns them to the router at the end of the leadership.
     pub(in crate::replica) fn step_down(&mut self, out: &mut Outbox) {
-        out.returned.append(&mut self.0);
+        out.router.returned.append(&mut self.0);
     }
 }
 
@@ -80,7 +80,7 @@ impl Replica {
                     self.queue(Job::KeepAlives, out);
                 }
             }
-            (Ok(()), None) => out.returned.push(call),
+            (Ok(()), None) => out.router.returned.push(call),
             (Err(refused), _) => self.refuse(context, call.token, refused, out),
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Replica {
         self.renew_etcd_leases(context, for_etcd, out)?;
         let keys = calls.iter().filter_map(lease_of).map(|lease| &lease.key);
         let fit = fitting(keys, &context.settings.limits);
-        out.returned.extend(calls.drain(fit..));
+        out.router.returned.extend(calls.drain(fit..));
         let (mut keys, mut verdicts) = (Vec::new(), Vec::new());
         for call in calls {
             let Some(call) = self.let_through(context, call, out) else { continue };
@@ -114,7 +114,7 @@ impl Replica {
             };
             let ttl = current.filter(|current| current.version == lease.version).map(|current| current.ttl);
             keys.extend(ttl.map(|_| lease.key));
-            verdicts.push((call.token, Reply::KeptAlive(ttl)));
+            verdicts.push((call.token, Response::KeptAlive(ttl)));
         }
         if verdicts.is_empty() {
             return Ok(());
@@ -133,20 +133,20 @@ impl Replica {
         mut calls: Vec<Call>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        out.returned.extend(calls.drain(calls.len().min(context.settings.limits.batch_operations)..));
+        out.router.returned.extend(calls.drain(calls.len().min(context.settings.limits.batch_operations)..));
         let calls: Vec<_> =
             calls.into_iter().filter_map(|call| self.let_through(context, call, out)).collect();
         if calls.is_empty() {
             return Ok(());
         }
         // If the evaluation is refused, so are all of them.
-        let mut verdicts: Vec<_> = calls.iter().map(|call| (call.token, Reply::Done)).collect();
+        let mut verdicts: Vec<_> = calls.iter().map(|call| (call.token, Response::Done)).collect();
         let entry = self.evaluate(context, |evaluator, clock| {
             let mut all: Option<Update> = None;
             for (call, (_, verdict)) in calls.iter().zip(&mut verdicts) {
                 let id = etcd_lease_of(call).unwrap_or_default();
                 let (update, outcome) = evaluator.etcd(Command::KeepAlive(id), call.by, clock)?;
-                *verdict = Reply::Etcd(Box::new(outcome));
+                *verdict = Response::Etcd(Box::new(outcome));
                 match (&mut all, update) {
                     (Some(all), Some(mut update)) => all.renewed.append(&mut update.renewed),
                     (all @ None, update) => *all = update,
@@ -164,7 +164,7 @@ impl Replica {
         &mut self,
         context: &Context<'_, L, E>,
         entry: Result<Option<Proposal>, Refused>,
-        verdicts: Vec<(Token, Reply)>,
+        verdicts: Vec<(Token, Response)>,
         out: &mut Outbox,
     ) {
         let renews = matches!(entry, Ok(Some(_)));
@@ -176,12 +176,12 @@ impl Replica {
         });
         let on = self.group.raft().last_position().index;
         for (token, verdict) in verdicts {
-            let reply = HeldReply { token, reply: Ok(verdict), on };
+            let response = HeldResponse { token, response: Ok(verdict), on };
             match &proposed {
                 // If the entry commits, no later leader had written anything when it was proposed.
-                Ok(()) if renews => self.reply_when_applied(reply, out),
+                Ok(()) if renews => self.respond_when_applied(response, out),
                 Ok(()) => self
-                    .confirm(context, Waiting::Reply(reply))
+                    .confirm(context, Waiting::Response(response))
                     .unwrap_or_else(|error| out.refuse(token, error)),
                 Err(refused) => self.refuse(context, token, refused.clone(), out),
             }

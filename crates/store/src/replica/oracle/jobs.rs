@@ -1,6 +1,6 @@
 //! The work of a user range's leader that needs a timestamp from the oracle. Each job gets one that was asked for after
 //! the leadership began and after the job arrived. Jobs are done in the order of their timestamps, each at once: one
-//! that has to wait for something else starts over. The exception are [local writes](super::spares).
+//! that has to wait for something else starts over. The exception are [local writes](super::prefetched).
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -198,10 +198,11 @@ impl Jobs {
         let (asked, gets) = self.take_asked(u64::MAX);
         for job in asked.into_iter().chain(self.queued) {
             if let Job::Call(call) = job {
-                out.returned.push(call);
+                out.router.returned.push(call);
             }
         }
-        out.returned
+        out.router
+            .returned
             .extend(gets.into_iter().map(|(token, query)| Call::read(token, query, Consistency::Latest)));
     }
 }
@@ -218,7 +219,7 @@ impl Replica {
             return self.refuse_job(job, self.not_ready(), out);
         };
         if jobs.push(job) {
-            out.asking.push(self.state.range());
+            out.need_timestamps.push(self.state.range());
         }
     }
 
@@ -273,7 +274,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         // A second guard, in case the oracle is broken: nothing is proposed below an earlier entry or read.
-        let is_unguarded = planted(Mutant::OldGrantUsed) || planted(Mutant::SpareBelowRead);
+        let is_unguarded = planted(Mutant::OldGrantUsed) || planted(Mutant::PrefetchedBelowRead);
         let is_fresh = self.overlay().is_some_and(|overlay| block.timestamp > overlay.timestamp())
             && (block.timestamp > context.issued || is_unguarded);
         let Some(jobs) = self.jobs().filter(|_| is_fresh) else {

@@ -87,7 +87,7 @@ impl Oracle {
             let has_timestamps = used.timestamp <= ceiling.timestamp || planted(Mutant::OracleAboveCeiling);
             if has_timestamps && used.next_range <= ceiling.next_range {
                 let range = std::mem::replace(&mut self.used, used).next_range;
-                out.control_messages.push((
+                out.network.control_messages.push((
                     to,
                     ControlMessage::TimestampBlock(TimestampBlock {
                         id: request.id,

@@ -1,14 +1,14 @@
 //! Where a leader gets its timestamps.
 //!
 //! ```text
-//!   local   from the clocks of the voters; in the system range, this is the timestamp oracle of the cluster
-//!   jobs    from that oracle: the work of a user range that waits for a timestamp
-//!   spares  from that oracle, but ahead of time: for local writes
+//!   local       from the clocks of the voters; in the system range, this is the timestamp oracle of the cluster
+//!   jobs        from that oracle: the work of a user range that waits for a timestamp
+//!   prefetched  from that oracle, but ahead of time: for local writes
 //! ```
 
 mod jobs;
 mod local;
-mod spares;
+mod prefetched;
 
 use bytes::Bytes;
 use raft::{Configuration, Entry};
@@ -16,7 +16,7 @@ use raft::{Configuration, Entry};
 pub(super) use self::jobs::Job;
 use self::jobs::Jobs;
 use self::local::Oracle;
-pub(crate) use self::spares::Spares;
+pub(crate) use self::prefetched::Prefetched;
 use keys::Timestamp;
 
 use super::{Context, Outbox};

@@ -10,7 +10,9 @@ use keys::{Bounds, Timestamp};
 use storage::engine::Engine;
 
 use super::polls::Poll;
-use crate::command::request::{Changes, Consistency, LONGEST_WAIT, Reply, RequestError, Token, check_span};
+use crate::command::request::{
+    Changes, Consistency, LONGEST_WAIT, RequestError, Response, Token, check_span,
+};
 use crate::command::transaction::{Access, Keys};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
@@ -96,7 +98,7 @@ impl Replica {
         }
         page.ends_range = *page.resume.as_ref().unwrap_or(end) == range.end;
         page.resume = page.resume.or(is_cut.then_some(range.end));
-        out.reply(token, Reply::Changes(page));
+        out.respond(token, Response::Changes(page));
         Ok(looked_at)
     }
 }

@@ -1,4 +1,4 @@
-//! The requests of clients, from their arrival to their reply.
+//! The requests of clients, from their arrival to their response.
 //!
 //! ```text
 //!   parking      requests that wait until the range has settled
@@ -7,7 +7,7 @@
 //!   proposals    clients that wait until their entry is applied
 //!   read         serves reads from MVCC versions; leader_read: those that only the leader of a user range can serve
 //!   changes      serves reads of changes; polls: those that wait for one
-//!   read_queue   reads and replies that wait for a read index or an entry
+//!   read_queue   reads and responses that wait for a read index or an entry
 //! ```
 
 mod changes;
@@ -29,11 +29,11 @@ pub(super) use self::polls::Polls;
 use self::prescans::Prescans;
 pub(super) use self::proposals::Awaits;
 use self::proposals::Proposals;
-use self::read_queue::{HELD_REPLIES, ReadQueue};
-pub(super) use self::read_queue::{HeldReply, Waiting};
+use self::read_queue::{HELD_RESPONSES, ReadQueue};
+pub(super) use self::read_queue::{HeldResponse, Waiting};
 pub(super) use self::write::Refused;
 use super::{Outbox, Settings};
-use crate::command::request::{Reply, RequestError, Token};
+use crate::command::request::{RequestError, Response, Token};
 use crate::range::{AppliedChange, AppliedCommand};
 
 /// Everything that waits in a replica, whether it leads or not. What waits only in a leader is in its
@@ -106,7 +106,7 @@ impl Pending {
         self.prescans.applied(changes);
     }
 
-    /// Replies to the clients whose entries, up to `index`, are applied.
+    /// Responds to the clients whose entries, up to `index`, are applied.
     pub(super) fn commands_applied(
         &mut self,
         index: LogIndex,
@@ -128,10 +128,11 @@ impl Pending {
         out.refuse(token, error);
     }
 
-    /// Returns whether a reply may wait for its entry.
-    pub(super) fn has_room_for(&self, reply: &Reply, settings: &Settings) -> bool {
-        let held = self.proposals.reply_bytes();
-        held == 0 || held.saturating_add(reply.size()) <= settings.answer_bytes.saturating_mul(HELD_REPLIES)
+    /// Returns whether a response may wait for its entry.
+    pub(super) fn has_room_for(&self, response: &Response, settings: &Settings) -> bool {
+        let held = self.proposals.response_bytes();
+        held == 0
+            || held.saturating_add(response.size()) <= settings.response_bytes.saturating_mul(HELD_RESPONSES)
     }
 
     /// Returns the number of clients that wait for their entry.
@@ -139,7 +140,7 @@ impl Pending {
         self.proposals.len()
     }
 
-    /// Returns the number of waiting reads and replies.
+    /// Returns the number of waiting reads and responses.
     pub(super) fn waiting_reads(&self) -> usize {
         self.reads.len()
     }

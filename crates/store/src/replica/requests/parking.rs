@@ -10,7 +10,7 @@ use crate::replica::version::BEGINNING;
 use crate::replica::{Context, Outbox, Replica, Settings};
 
 /// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
-const PATIENCE: u32 = 3;
+const TIMEOUT_HEARTBEATS: u32 = 3;
 
 /// The waiting requests.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ pub(super) struct Parking {
     calls: Vec<Call>,
     /// Their size. More than can be proposed at once would be refused afterwards anyway.
     bytes: usize,
-    /// When the patience ends, counted from the first request that had to wait.
+    /// When the timeout passes, counted from the first request that had to wait.
     until: Option<Time>,
 }
 
@@ -28,9 +28,9 @@ impl Parking {
         self.until.filter(|_| !self.calls.is_empty())
     }
 
-    /// Parks a request. Gives it back if the patience is over, or too many are waiting.
+    /// Parks a request. Gives it back if the timeout has passed, or too many are waiting.
     fn park(&mut self, call: Call, now: Time, settings: &Settings) -> Option<Call> {
-        let until = *self.until.get_or_insert(now + PATIENCE * settings.raft.heartbeat);
+        let until = *self.until.get_or_insert(now + TIMEOUT_HEARTBEATS * settings.raft.heartbeat);
         let is_full = self.calls.len() >= settings.waiting || self.bytes >= settings.raft.uncommitted_bytes;
         if now >= until || is_full {
             return Some(call);
@@ -47,17 +47,17 @@ impl Parking {
 
     /// Routes the requests again that need not or cannot wait any longer.
     fn release(&mut self, now: Time, all_wait: bool, splits_wait: bool, out: &mut Outbox) {
-        let is_patient = self.until.is_some_and(|until| now < until);
+        let is_in_time = self.until.is_some_and(|until| now < until);
         if !all_wait && !splits_wait {
             self.until = None;
         }
-        let stays = |call: &Call| is_patient && (all_wait || splits_wait && is_split(call));
+        let stays = |call: &Call| is_in_time && (all_wait || splits_wait && is_split(call));
         let released = self.calls.extract_if(.., |call| !stays(call));
-        out.returned.extend(released.inspect(|call| self.bytes -= call.request.size()));
+        out.router.returned.extend(released.inspect(|call| self.bytes -= call.request.size()));
     }
 
     pub(super) fn retire(&mut self, out: &mut Outbox) {
-        out.returned.append(&mut std::mem::take(self).calls);
+        out.router.returned.append(&mut std::mem::take(self).calls);
     }
 }
 
@@ -92,7 +92,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Option<Call> {
         if call.request.position().is_some_and(|position| !self.state.descriptor().contains(position)) {
-            out.returned.push(call);
+            out.router.returned.push(call);
             return None;
         }
         if self.group.leader().is_none() {
@@ -133,7 +133,7 @@ impl Replica {
         self.leadership.as_ref().is_some_and(|leadership| leadership.timestamps.has_split())
     }
 
-    /// Routes the waiting requests again once the range has settled or the patience is over.
+    /// Routes the waiting requests again once the range has settled or the timeout has passed.
     pub(in crate::replica) fn unpark<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         if !self.pending.parking.is_in_use() {
             return;

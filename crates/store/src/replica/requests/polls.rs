@@ -55,7 +55,7 @@ impl Polls {
     /// Adds a poll. If there are too many, the oldest ends early: its caller has most likely gone away.
     pub(super) fn add<L, E>(&mut self, context: &Context<'_, L, E>, poll: Poll, out: &mut Outbox) {
         if self.0.len() >= (context.settings.waiting / context.user_ranges.max(1)).clamp(ROOM.0, ROOM.1) {
-            out.returned.extend(self.0.pop_front().map(Poll::into_call));
+            out.router.returned.extend(self.0.pop_front().map(Poll::into_call));
         }
         self.0.push_back(poll);
     }
@@ -86,7 +86,7 @@ impl Polls {
         for _ in 0..self.0.len() {
             let Some(mut poll) = self.0.pop_front() else { break };
             if is_over(&mut poll) {
-                out.returned.push(poll.into_call());
+                out.router.returned.push(poll.into_call());
             } else {
                 self.0.push_back(poll);
             }

@@ -77,7 +77,8 @@ impl Replica {
         mut running: Prescanning,
         out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let (view, limits) = (self.gaps.view(context.engine.view().in_passing()), &context.settings.limits);
+        let (view, limits) =
+            (self.tombstone_spans.view(context.engine.view().in_passing()), &context.settings.limits);
         running.passed = running.passed.saturating_add(context.settings.sweep_versions);
         match running.prescan.step(&view, limits, context.settings.sweep_versions) {
             Ok(true) if self.pending.prescans.finished.len() < MAX_FINISHED => {

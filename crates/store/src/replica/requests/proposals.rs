@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{LogIndex, LogPosition, NodeId, Term, Time};
 
-use crate::command::request::{self, Reply, RequestError, Token};
+use crate::command::request::{self, RequestError, Response, Token};
 use crate::range;
 use crate::replica::Outbox;
 
@@ -18,8 +18,8 @@ pub(in crate::replica) enum Awaits {
     Session(Token),
     Hold(Token),
     Done(Token),
-    /// A reply that the evaluation has already determined.
-    Reply(Token, Box<Reply>),
+    /// A response that the evaluation has already determined.
+    Response(Token, Box<Response>),
 }
 
 impl Awaits {
@@ -30,23 +30,25 @@ impl Awaits {
             | Awaits::Session(token)
             | Awaits::Hold(token)
             | Awaits::Done(token)
-            | Awaits::Reply(token, _) => token,
+            | Awaits::Response(token, _) => token,
         }
     }
 
     fn size(&self) -> usize {
-        if let Awaits::Reply(_, reply) = self { reply.size() } else { 0 }
+        if let Awaits::Response(_, response) = self { response.size() } else { 0 }
     }
 
-    fn answer(self, applied: &range::AppliedCommand) -> request::Result<Reply> {
+    fn answer(self, applied: &range::AppliedCommand) -> request::Result<Response> {
         match self {
             // The entry of a write always has an outcome. Without one, nothing is known about the write.
-            Awaits::Write(_) => applied.outcome.clone().map(Reply::Write).ok_or(RequestError::OutcomeUnknown),
-            Awaits::GivenUp(_) => Ok(Reply::Settled(None)),
-            Awaits::Session(_) => Ok(Reply::Session(applied.timestamp)),
-            Awaits::Hold(_) => Ok(Reply::Hold { id: applied.timestamp.0 }),
-            Awaits::Done(_) => Ok(Reply::Done),
-            Awaits::Reply(_, reply) => Ok(*reply),
+            Awaits::Write(_) => {
+                applied.outcome.clone().map(Response::Write).ok_or(RequestError::OutcomeUnknown)
+            }
+            Awaits::GivenUp(_) => Ok(Response::Settled(None)),
+            Awaits::Session(_) => Ok(Response::Session(applied.timestamp)),
+            Awaits::Hold(_) => Ok(Response::Hold { id: applied.timestamp.0 }),
+            Awaits::Done(_) => Ok(Response::Done),
+            Awaits::Response(_, response) => Ok(*response),
         }
     }
 }
@@ -56,8 +58,8 @@ impl Awaits {
 #[derive(Clone, Debug)]
 pub(super) struct Proposals {
     by_position: BTreeMap<(LogIndex, Term), Awaits>,
-    /// The size of the replies that are already determined.
-    reply_bytes: usize,
+    /// The size of the responses that are already determined.
+    response_bytes: usize,
     /// When the leadership ended, if clients of that time still wait.
     lost_at: Option<Time>,
     /// How long they wait from then on.
@@ -66,24 +68,24 @@ pub(super) struct Proposals {
 
 impl Proposals {
     pub(super) fn new(timeout: Duration) -> Self {
-        Self { by_position: BTreeMap::new(), reply_bytes: 0, lost_at: None, timeout }
+        Self { by_position: BTreeMap::new(), response_bytes: 0, lost_at: None, timeout }
     }
 
     pub(super) fn len(&self) -> usize {
         self.by_position.len()
     }
 
-    pub(super) fn reply_bytes(&self) -> usize {
-        self.reply_bytes
+    pub(super) fn response_bytes(&self) -> usize {
+        self.response_bytes
     }
 
     pub(super) fn add(&mut self, position: LogPosition, awaits: Awaits) {
-        self.reply_bytes += awaits.size();
+        self.response_bytes += awaits.size();
         self.by_position.insert((position.index, position.term), awaits);
     }
 
-    /// Replies to the clients whose positions are applied. `commands` are the applied commands up to `index`, in order.
-    /// If another entry took the place of a proposal, the proposal was not applied and never will be.
+    /// Responds to the clients whose positions are applied. `commands` are the applied commands up to `index`, in
+    /// order. If another entry took the place of a proposal, the proposal was not applied and never will be.
     pub(super) fn settle(
         &mut self,
         index: LogIndex,
@@ -94,14 +96,15 @@ impl Proposals {
         while let Some(entry) = self.by_position.first_entry().filter(|entry| entry.key().0 <= index) {
             let ((index, term), awaits) = entry.remove_entry();
             let (token, position) = (awaits.token(), LogPosition::new(index, term));
-            self.reply_bytes -= awaits.size();
-            let found = commands.binary_search_by_key(&index, |reply| reply.position.index);
-            let reply = found.ok().and_then(|at| commands.get(at)).filter(|reply| reply.position == position);
-            let answer = match reply {
-                Some(reply) => awaits.answer(reply),
+            self.response_bytes -= awaits.size();
+            let found = commands.binary_search_by_key(&index, |response| response.position.index);
+            let response =
+                found.ok().and_then(|at| commands.get(at)).filter(|response| response.position == position);
+            let answer = match response {
+                Some(response) => awaits.answer(response),
                 None => Err(RequestError::NotLeader { leader }),
             };
-            out.replies.push((token, answer));
+            out.clients.responses.push((token, answer));
         }
         if self.by_position.is_empty() {
             self.lost_at = None;
@@ -126,7 +129,7 @@ impl Proposals {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             self.lost_at = None;
             for (_, awaits) in self.by_position.extract_if(.., |(_, of), _| Some(*of) != term) {
-                self.reply_bytes -= awaits.size();
+                self.response_bytes -= awaits.size();
                 out.refuse(awaits.token(), RequestError::OutcomeUnknown);
             }
         }
@@ -135,7 +138,7 @@ impl Proposals {
     /// Reports unknown outcomes after a snapshot has replaced the entries, because nobody can tell which ones were
     /// applied.
     pub(super) fn overtaken(&mut self, out: &mut Outbox) {
-        self.reply_bytes = 0;
+        self.response_bytes = 0;
         while let Some((_, awaits)) = self.by_position.pop_first() {
             out.refuse(awaits.token(), RequestError::OutcomeUnknown);
         }
@@ -166,9 +169,9 @@ mod tests {
         }
         proposals.settle(LogIndex(6), &[applied(5, 2), applied(6, 3)], Some(NodeId(9)), &mut out);
         let refused = || Err(RequestError::NotLeader { leader: Some(NodeId(9)) });
-        let session = |at| Ok(Reply::Session(Timestamp(at)));
+        let session = |at| Ok(Response::Session(Timestamp(at)));
         let expected = [(Token(1), session(5)), (Token(2), refused()), (Token(4), session(6))];
-        assert_eq!(out.replies, expected);
+        assert_eq!(out.clients.responses, expected);
         assert_eq!(proposals.len(), 1, "7 is not applied");
     }
 
@@ -177,7 +180,7 @@ mod tests {
         let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         proposals.add(position(5, 2), Awaits::Done(Token(1)));
         proposals.settle(LogIndex(5), &[], None, &mut out);
-        assert_eq!(out.replies, [(Token(1), Err(RequestError::NotLeader { leader: None }))]);
+        assert_eq!(out.clients.responses, [(Token(1), Err(RequestError::NotLeader { leader: None }))]);
     }
 
     #[test]
@@ -188,9 +191,9 @@ mod tests {
         proposals.step_down(Time::ZERO);
         proposals.add(position(6, 4), Awaits::Done(Token(2)));
         proposals.expire(Time::from_nanos(1), Some(Term(4)), &mut out);
-        assert!(out.replies.is_empty());
+        assert!(out.clients.responses.is_empty());
         proposals.expire(Time::ZERO + TIMEOUT, Some(Term(4)), &mut out);
-        assert_eq!(out.replies, [(Token(1), Err(RequestError::OutcomeUnknown))]);
+        assert_eq!(out.clients.responses, [(Token(1), Err(RequestError::OutcomeUnknown))]);
         assert_eq!(proposals.len(), 1, "the proposal of the current leadership stays");
     }
 
@@ -199,6 +202,6 @@ mod tests {
         let (mut proposals, mut out) = (Proposals::new(TIMEOUT), Outbox::default());
         proposals.add(position(5, 2), Awaits::Done(Token(1)));
         proposals.overtaken(&mut out);
-        assert_eq!(out.replies, [(Token(1), Err(RequestError::OutcomeUnknown))]);
+        assert_eq!(out.clients.responses, [(Token(1), Err(RequestError::OutcomeUnknown))]);
     }
 }

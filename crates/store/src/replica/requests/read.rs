@@ -4,9 +4,9 @@ use keys::Timestamp;
 use raft::ReadError;
 use storage::engine::{Engine, View};
 
-use super::read_queue::{HeldReply, Waiting};
+use super::read_queue::{HeldResponse, Waiting};
 use crate::command::request::{
-    Call, Consistency, Limits, Query, Read, Reply, Request, RequestError, Scan, Token,
+    Call, Consistency, Limits, Query, Read, Request, RequestError, Response, Scan, Token,
 };
 use crate::mutant::{Mutant, planted};
 use crate::range::read::{Admission, Current, Reader, admit};
@@ -149,7 +149,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Continues a read or reply whose read index is confirmed and applied.
+    /// Continues a read or response whose read index is confirmed and applied.
     pub(in crate::replica) fn read_ready<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -160,8 +160,8 @@ impl Replica {
             return Ok(());
         };
         let (token, query, consistency) = match waiting {
-            Waiting::Reply(reply) => {
-                self.pending.reads.hold_as(id, reply, self.state.applied().position.index, out);
+            Waiting::Response(response) => {
+                self.pending.reads.hold_as(id, response, self.state.applied().position.index, out);
                 return Ok(());
             }
             Waiting::LeaderRead { token, read, on } if on <= self.state.applied().position.index => {
@@ -172,15 +172,15 @@ impl Replica {
                 return Ok(());
             }
             Waiting::CatchUp(token) => {
-                out.reply(token, Reply::Done);
+                out.respond(token, Response::Done);
                 return Ok(());
             }
             Waiting::Begin(token) => {
                 // After the first split, only the oracle knows the present.
                 if self.state.kind().is_oracle() {
-                    out.returned.push(Call::new(token, Request::Begin));
+                    out.router.returned.push(Call::new(token, Request::Begin));
                 } else {
-                    out.reply(token, Reply::Begun(self.state.applied().timestamp));
+                    out.respond(token, Response::Begun(self.state.applied().timestamp));
                 }
                 return Ok(());
             }
@@ -215,8 +215,8 @@ impl Replica {
     pub(in crate::replica) fn read_failed(&mut self, id: u64, error: ReadError, out: &mut Outbox) {
         let Some((_, waiting)) = self.pending.reads.take(id) else { return };
         match waiting {
-            Waiting::Reply(reply) => {
-                out.refuse(reply.token, RequestError::NotLeader { leader: self.group.leader() });
+            Waiting::Response(response) => {
+                out.refuse(response.token, RequestError::NotLeader { leader: self.group.leader() });
             }
             Waiting::Read { token, consistency: Consistency::Stale(_), .. } => {
                 out.refuse(token, RequestError::TooStale)
@@ -229,23 +229,23 @@ impl Replica {
         }
     }
 
-    /// Releases the replies and reads that waited for the entries that are now applied.
+    /// Releases the responses and reads that waited for the entries that are now applied.
     pub(in crate::replica) fn reads_applied<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         let applied = self.state.applied();
-        self.pending.reads.release_replies(applied.position.index, out);
+        self.pending.reads.release_responses(applied.position.index, out);
         while let Some((token, read)) = self.pending.reads.pop_applied(applied) {
             self.serve_read(context, token, read.query, read.consistency, out)?;
         }
         Ok(())
     }
 
-    /// Replies when the entries that the reply depends on are applied, without confirming the leadership.
-    pub(in crate::replica) fn reply_when_applied(&mut self, reply: HeldReply, out: &mut Outbox) {
-        self.pending.reads.hold(reply, self.state.applied().position.index, out);
+    /// Responds when the entries that the response depends on are applied, without confirming the leadership.
+    pub(in crate::replica) fn respond_when_applied(&mut self, response: HeldResponse, out: &mut Outbox) {
+        self.pending.reads.hold(response, self.state.applied().position.index, out);
     }
 
     /// Serves a read, or keeps it for the next output if this one is full.
@@ -257,7 +257,7 @@ impl Replica {
         consistency: Consistency,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        if self.pending.reads.are_late() || !out.reply_bytes.has_room(context.settings) {
+        if self.pending.reads.are_late() || !out.clients.response_bytes.has_room(context.settings) {
             self.pending.reads.push_late(token, query, consistency);
             return Ok(());
         }
@@ -270,7 +270,7 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        while out.reply_bytes.has_room(context.settings) {
+        while out.clients.response_bytes.has_room(context.settings) {
             let Some((token, query, consistency)) = self.pending.reads.pop_late() else { break };
             // The confirmation is still valid, but the data may be gone by now, for example while a snapshot is
             // installed.
@@ -296,7 +296,7 @@ impl Replica {
             || matches!(consistency, Consistency::Stale(_))
                 && self.is_for_leader(context, query, consistency);
         if has_left && !planted(Mutant::BoundsOnlyOnArrival) {
-            out.returned.push(Call::read(token, query.clone(), consistency));
+            out.router.returned.push(Call::read(token, query.clone(), consistency));
             return Ok(());
         }
         let timestamp = match consistency {
@@ -310,27 +310,27 @@ impl Replica {
         let read = match query {
             Query::Get { key } => Reader::new(&Current(context.engine), timestamp, threshold)
                 .get(key)
-                .map(|found| Reply::Value { timestamp, found }),
+                .map(|found| Response::Value { timestamp, found }),
             Query::Scan(scan) => {
-                let view = self.gaps.view(context.engine.view());
+                let view = self.tombstone_spans.view(context.engine.view());
                 self.scan(&view, scan, timestamp, &context.settings.limits, &mut looked_at)
             }
             Query::Changes(changes) => {
                 let looked_at = self.answer_changes(context, token, changes, consistency, out)?;
-                out.reply_bytes.add(looked_at * LOOKED_AT_BYTES);
+                out.clients.response_bytes.add(looked_at * LOOKED_AT_BYTES);
                 return Ok(());
             }
         };
         match read {
-            Ok(reply) => match &self.locks_over(query, consistency, &reply)[..] {
-                [] => out.reply(token, reply),
+            Ok(response) => match &self.locks_over(query, consistency, &response)[..] {
+                [] => out.respond(token, response),
                 locks => {
                     self.read_after(context, locks, token, Read { query: query.clone(), consistency }, out)
                 }
             },
             Err(error) => out.refuse(token, refusal(error)?),
         }
-        out.reply_bytes.add(looked_at * LOOKED_AT_BYTES);
+        out.clients.response_bytes.add(looked_at * LOOKED_AT_BYTES);
         Ok(())
     }
 
@@ -342,7 +342,7 @@ impl Replica {
         timestamp: Timestamp,
         limits: &Limits,
         looked_at: &mut usize,
-    ) -> Result<Reply, RangeError> {
+    ) -> Result<Response, RangeError> {
         let bound = self.state.descriptor().left_by(scan).filter(|_| !planted(Mutant::PageBeyondRange));
         let within = match bound.cloned() {
             Some(start) if scan.reverse => Scan { start, ..scan.clone() },
@@ -352,6 +352,6 @@ impl Replica {
         let reader = Reader::new(view, timestamp, || self.state.gc_threshold());
         let mut page = reader.scan(&within, limits, looked_at)?;
         page.resume = page.resume.or_else(|| bound.cloned());
-        Ok(Reply::Page { timestamp, page })
+        Ok(Response::Page { timestamp, page })
     }
 }

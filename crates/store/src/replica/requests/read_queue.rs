@@ -1,4 +1,4 @@
-//! Reads, and replies that have to wait like reads: until the leadership is confirmed, and until the state that they
+//! Reads, and responses that have to wait like reads: until the leadership is confirmed, and until the state that they
 //! show can no longer be lost.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -8,30 +8,30 @@ use keys::Timestamp;
 use raft::{Confirmation, LogIndex, NodeId, Target, Time};
 
 use crate::command::control::TimestampRequest;
-use crate::command::request::{self, Call, Consistency, Query, Read, Reply, RequestError, Token};
+use crate::command::request::{self, Call, Consistency, Query, Read, RequestError, Response, Token};
 use crate::mutant::{Mutant, planted};
 use crate::range::Applied;
 use crate::replica::{Outbox, SHORT_MILLIS, Settings};
 
-/// The limit for the keys and values in waiting replies, as a multiple of [`Settings::answer_bytes`].
-pub(super) const HELD_REPLIES: usize = 8;
+/// The limit for the keys and values in waiting responses, as a multiple of [`Settings::response_bytes`].
+pub(super) const HELD_RESPONSES: usize = 8;
 
-/// A reply of the leader that needs no log entry of its own.
+/// A response of the leader that needs no log entry of its own.
 #[derive(Debug)]
-pub(in crate::replica) struct HeldReply {
+pub(in crate::replica) struct HeldResponse {
     pub(in crate::replica) token: Token,
-    pub(in crate::replica) reply: request::Result<Reply>,
-    /// The last entry that the reply depends on. It may still be in flight.
+    pub(in crate::replica) response: request::Result<Response>,
+    /// The last entry that the response depends on. It may still be in flight.
     pub(in crate::replica) on: LogIndex,
 }
 
-impl HeldReply {
+impl HeldResponse {
     fn size(&self) -> usize {
-        self.reply.as_ref().map_or(0, Reply::size)
+        self.response.as_ref().map_or(0, Response::size)
     }
 }
 
-/// A read or reply that waits for a confirmed read index.
+/// A read or response that waits for a confirmed read index.
 #[derive(Debug)]
 pub(in crate::replica) enum Waiting {
     Read {
@@ -39,7 +39,7 @@ pub(in crate::replica) enum Waiting {
         query: Query,
         consistency: Consistency,
     },
-    Reply(HeldReply),
+    Response(HeldResponse),
     /// A read by the leader of a user range, which must show the entries up to `on`.
     LeaderRead {
         token: Token,
@@ -58,8 +58,8 @@ impl Waiting {
     pub(super) fn confirmation(&self) -> Confirmation {
         match self {
             Self::CatchUp(_) if !planted(Mutant::CatchesUpByLease) => Confirmation::Round,
-            Self::Reply(HeldReply { reply: Ok(Reply::Etcd(_)), .. })
-                if !planted(Mutant::EtcdReplyByLease) =>
+            Self::Response(HeldResponse { response: Ok(Response::Etcd(_)), .. })
+                if !planted(Mutant::EtcdResponseByLease) =>
             {
                 Confirmation::Round
             }
@@ -68,11 +68,11 @@ impl Waiting {
     }
 
     fn size(&self) -> usize {
-        if let Self::Reply(reply) = self { reply.size() } else { 0 }
+        if let Self::Response(response) = self { response.size() } else { 0 }
     }
 }
 
-/// All waiting reads and replies.
+/// All waiting reads and responses.
 #[derive(Debug, Default)]
 pub(super) struct ReadQueue {
     /// The last token given to the core. It also distinguishes entries with equal keys.
@@ -80,9 +80,9 @@ pub(super) struct ReadQueue {
     /// Waiting for a confirmed read index, with the time at which it was requested.
     asked: BTreeMap<u64, (Time, Waiting)>,
     /// Confirmed, and waiting for an index to be applied.
-    replies: BTreeMap<(LogIndex, u64), HeldReply>,
-    /// The size of the keys and values in all waiting replies.
-    reply_bytes: usize,
+    responses: BTreeMap<(LogIndex, u64), HeldResponse>,
+    /// The size of the keys and values in all waiting responses.
+    response_bytes: usize,
     /// Reads by the leader of a user range that are confirmed, and wait for an index to be applied.
     leader_reads: BTreeMap<(LogIndex, u64), (Token, Read)>,
     /// Waiting for a timestamp to be applied.
@@ -97,7 +97,7 @@ pub(super) struct ReadQueue {
 
 impl ReadQueue {
     pub(super) fn len(&self) -> usize {
-        self.asked.len() + self.replies.len() + self.leader_reads.len() + self.timed.len() + self.late.len()
+        self.asked.len() + self.responses.len() + self.leader_reads.len() + self.timed.len() + self.late.len()
     }
 
     /// Returns whether reads are waiting for the next output.
@@ -128,13 +128,13 @@ impl ReadQueue {
     pub(super) fn admit(&mut self, waiting: &Waiting, settings: &Settings) -> Result<u64, RequestError> {
         if self.len() >= settings.waiting {
             return Err(RequestError::Busy {
-                what: "too many replies are waiting",
+                what: "too many responses are waiting",
                 delay_millis: SHORT_MILLIS,
             });
         }
         let size = waiting.size();
-        let held = self.reply_bytes;
-        if held > 0 && held.saturating_add(size) > settings.answer_bytes.saturating_mul(HELD_REPLIES) {
+        let held = self.response_bytes;
+        if held > 0 && held.saturating_add(size) > settings.response_bytes.saturating_mul(HELD_RESPONSES) {
             return Err(RequestError::Busy {
                 what: "too many values of failed conditions are waiting to be returned",
                 delay_millis: SHORT_MILLIS,
@@ -145,14 +145,14 @@ impl ReadQueue {
 
     /// Adds a waiter whose read index was requested.
     pub(super) fn await_index(&mut self, id: u64, now: Time, waiting: Waiting) {
-        self.reply_bytes += waiting.size();
+        self.response_bytes += waiting.size();
         self.asked.insert(id, (now, waiting));
     }
 
     /// Removes a waiter for a read index. Returns it with the time of its request.
     pub(super) fn take(&mut self, id: u64) -> Option<(Time, Waiting)> {
         let (asked, waiting) = self.asked.remove(&id)?;
-        self.reply_bytes -= waiting.size();
+        self.response_bytes -= waiting.size();
         Some((asked, waiting))
     }
 
@@ -164,25 +164,25 @@ impl ReadQueue {
         Some((asked, waiting))
     }
 
-    /// Sends a reply once the entries that it depends on are applied.
-    pub(super) fn hold(&mut self, reply: HeldReply, applied: LogIndex, out: &mut Outbox) {
+    /// Sends a response once the entries that it depends on are applied.
+    pub(super) fn hold(&mut self, response: HeldResponse, applied: LogIndex, out: &mut Outbox) {
         let id = self.next();
-        self.hold_as(id, reply, applied, out);
+        self.hold_as(id, response, applied, out);
     }
 
-    /// The same for a reply that has waited under this id, and keeps its turn.
-    pub(super) fn hold_as(&mut self, id: u64, reply: HeldReply, applied: LogIndex, out: &mut Outbox) {
-        self.reply_bytes += reply.size();
-        self.replies.insert((reply.on, id), reply);
-        self.release_replies(applied, out);
+    /// The same for a response that has waited under this id, and keeps its turn.
+    pub(super) fn hold_as(&mut self, id: u64, response: HeldResponse, applied: LogIndex, out: &mut Outbox) {
+        self.response_bytes += response.size();
+        self.responses.insert((response.on, id), response);
+        self.release_responses(applied, out);
     }
 
-    /// Sends the replies that depend on no entry after `applied`.
-    pub(super) fn release_replies(&mut self, applied: LogIndex, out: &mut Outbox) {
-        while let Some(entry) = self.replies.first_entry().filter(|entry| entry.key().0 <= applied) {
-            let reply = entry.remove();
-            self.reply_bytes -= reply.size();
-            out.replies.push((reply.token, reply.reply));
+    /// Sends the responses that depend on no entry after `applied`.
+    pub(super) fn release_responses(&mut self, applied: LogIndex, out: &mut Outbox) {
+        while let Some(entry) = self.responses.first_entry().filter(|entry| entry.key().0 <= applied) {
+            let response = entry.remove();
+            self.response_bytes -= response.size();
+            out.clients.responses.push((response.token, response.response));
         }
     }
 
@@ -218,15 +218,15 @@ impl ReadQueue {
         self.late.pop_front()
     }
 
-    /// Refuses the waiting replies and timed reads at the end of a leadership, because the effects in flight that they
-    /// show may be lost.
+    /// Refuses the waiting responses and timed reads at the end of a leadership, because the effects in flight that
+    /// they show may be lost.
     pub(super) fn step_down(&mut self, leader: Option<NodeId>, out: &mut Outbox) {
-        self.reply_bytes = 0;
+        self.response_bytes = 0;
         let mut asked = Vec::new();
         let mut leader_reads: Vec<_> = std::mem::take(&mut self.leader_reads).into_values().collect();
         for (id, (since, waiting)) in std::mem::take(&mut self.asked) {
             match waiting {
-                Waiting::Reply(reply) => asked.push(reply.token),
+                Waiting::Response(response) => asked.push(response.token),
                 Waiting::LeaderRead { token, read, .. } => leader_reads.push((token, read)),
                 Waiting::TimestampRequest(..) | Waiting::Renewal => {}
                 Waiting::Read { .. } | Waiting::CatchUp(_) | Waiting::Begin(_) => {
@@ -234,12 +234,12 @@ impl ReadQueue {
                 }
             }
         }
-        out.returned.extend(
+        out.router.returned.extend(
             leader_reads.into_iter().map(|(token, read)| Call::read(token, read.query, read.consistency)),
         );
-        let replies = std::mem::take(&mut self.replies).into_values().map(|reply| reply.token);
+        let responses = std::mem::take(&mut self.responses).into_values().map(|response| response.token);
         let timed = std::mem::take(&mut self.timed).into_values().map(|(token, _)| token);
-        for token in asked.into_iter().chain(replies).chain(timed) {
+        for token in asked.into_iter().chain(responses).chain(timed) {
             out.refuse(token, not_leader(leader));
         }
     }
@@ -251,7 +251,7 @@ impl ReadQueue {
             Waiting::Read { token, query, consistency } => Some((token, query, consistency)),
             _ => None,
         });
-        out.returned.extend(
+        out.router.returned.extend(
             asked.chain(late).map(|(token, query, consistency)| Call::read(token, query, consistency)),
         );
     }

@@ -1,5 +1,5 @@
 //! Requests on the leader. They are evaluated, proposed once, and answered when their entry is applied. If nothing has
-//! to be proposed, the reply waits until it is safe.
+//! to be proposed, the response waits until it is safe.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use storage::engine::Engine;
 
 use super::prescans::Prescanning;
 use super::proposals::Awaits;
-use super::read_queue::{HeldReply, Waiting};
+use super::read_queue::{HeldResponse, Waiting};
 use crate::command::control::TimestampBlock;
 use crate::command::effects::{Body, Effects};
 use crate::command::request::{
-    Attempt, Call, Reply, Request, RequestError, Requester, Token, Write, WriteOutcome,
+    Attempt, Call, Request, RequestError, Requester, Response, Token, Write, WriteOutcome,
 };
 use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluated, Evaluator, FIRST_USER_RANGE, Prescan, Proposal, RangeError};
@@ -68,7 +68,7 @@ impl From<&Write> for Traits {
 }
 
 impl Replica {
-    /// Handles a request. The reply follows in `out`, now or later.
+    /// Handles a request. The response follows in `out`, now or later.
     pub(crate) fn request<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -136,7 +136,7 @@ impl Replica {
         let prescan = self.pending.prescans.take_finished(call.token);
         let Some(call) = self.let_through(context, call, out) else { return Ok(()) };
         if prescan.as_ref().is_some_and(|prescan| prescan.epoch() != self.state.descriptor().epoch) {
-            out.returned.push(call);
+            out.router.returned.push(call);
             return Ok(());
         }
         let (token, Requester { owner, confined }) = (call.token, call.by);
@@ -165,7 +165,7 @@ impl Replica {
             Request::KeepAlive(_) => return self.queue_keep_alive(context, call, out),
             Request::Etcd(command) => self.run_etcd(context, token, call.by, *command, out)?,
             Request::Begin if planted(Mutant::BeginsInThePast) => {
-                out.reply(token, Reply::Begun(self.state.applied().timestamp));
+                out.respond(token, Response::Begun(self.state.applied().timestamp));
                 Ok(())
             }
             Request::Begin => self.confirm(context, Waiting::Begin(token)).map_err(Refused::AtOnce),
@@ -224,7 +224,9 @@ impl Replica {
                 .evaluate(context, |evaluator, clock| evaluator.raise_barrier(barrier, clock))?
                 .and_then(|proposal| {
                     if planted(Mutant::BarrierAnsweredEarly) {
-                        return self.propose(context, proposal, None).map(|()| out.reply(token, Reply::Done));
+                        return self
+                            .propose(context, proposal, None)
+                            .map(|()| out.respond(token, Response::Done));
                     }
                     self.propose_or_answer(context, token, proposal)
                 }),
@@ -240,7 +242,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Refuses a request. A refusal that depends on the state waits like every other reply that shows state.
+    /// Refuses a request. A refusal that depends on the state waits like every other response that shows state.
     pub(in crate::replica) fn refuse<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -252,7 +254,7 @@ impl Replica {
             Refused::AtOnce(error) => Err(error),
             Refused::ByState(error) => {
                 let on = self.group.raft().last_position().index;
-                self.confirm(context, Waiting::Reply(HeldReply { token, reply: Err(error), on }))
+                self.confirm(context, Waiting::Response(HeldResponse { token, response: Err(error), on }))
             }
         };
         if let Err(error) = refused {
@@ -278,7 +280,7 @@ impl Replica {
         Ok(evaluated.and_then(|evaluated| self.conclude(context, token, traits, evaluated, out)))
     }
 
-    /// Proposes the result of a write, or replies with it once that is safe.
+    /// Proposes the result of a write, or responds with it once that is safe.
     pub(in crate::replica) fn conclude<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -311,16 +313,16 @@ impl Replica {
                 self.propose(context, Some(proposal), Some(Awaits::Write(token)))?;
                 counter.into_iter().for_each(|counter| *counter += 1);
             }
-            Evaluated::Reply { outcome, depends } => {
+            Evaluated::Response { outcome, depends } => {
                 counters.conflicts += u64::from(matches!(outcome, WriteOutcome::Conflict { .. }));
                 let is_early =
                     planted(Mutant::ConditionBeforeApplied) || planted(Mutant::ConditionOnUncommitted);
                 let on = if is_early { LogIndex::ZERO } else { depends.on };
-                let reply = HeldReply { token, reply: Ok(Reply::Write(outcome)), on };
+                let response = HeldResponse { token, response: Ok(Response::Write(outcome)), on };
                 if planted(Mutant::ConditionOnUncommitted) || planted(Mutant::ConditionWithoutConfirmation) {
-                    self.reply_when_applied(reply, out);
+                    self.respond_when_applied(response, out);
                 } else {
-                    self.confirm(context, Waiting::Reply(reply))?;
+                    self.confirm(context, Waiting::Response(response))?;
                 }
             }
         }
@@ -340,9 +342,10 @@ impl Replica {
             Evaluated::Propose(proposal) => {
                 self.propose(context, Some(proposal), Some(Awaits::GivenUp(token)))
             }
-            Evaluated::Reply { outcome, depends } => {
-                let reply = HeldReply { token, reply: Ok(Reply::Settled(outcome)), on: depends.on };
-                Ok(self.confirm(context, Waiting::Reply(reply))?)
+            Evaluated::Response { outcome, depends } => {
+                let response =
+                    HeldResponse { token, response: Ok(Response::Settled(outcome)), on: depends.on };
+                Ok(self.confirm(context, Waiting::Response(response))?)
             }
         }))
     }
@@ -392,7 +395,7 @@ impl Replica {
         if self.is_reshaping() {
             return Ok(Err(RESHAPING.into()));
         }
-        let Self { state, leadership, group, gaps, .. } = self;
+        let Self { state, leadership, group, tombstone_spans, .. } = self;
         let (overlay, mut clock) =
             match leadership.as_mut().and_then(|of| of.ready(context, group.configuration())) {
                 Some(ready) => ready,
@@ -400,7 +403,7 @@ impl Replica {
             };
         let (engine, limits) = (context.engine, &context.settings.limits);
         let system = context.system.filter(|_| !state.kind().holds_cluster_state()).map(Replica::state);
-        Ok(match call(&Evaluator { state, overlay, engine, gaps, limits, system }, &mut clock) {
+        Ok(match call(&Evaluator { state, overlay, engine, tombstone_spans, limits, system }, &mut clock) {
             Ok(evaluated) => Ok(evaluated),
             Err(error) => Err(refused(error)?),
         })
@@ -441,8 +444,8 @@ impl Replica {
         }
     }
 
-    /// Proposes an entry, or replies without one if there is nothing to propose: the requested state already exists, or
-    /// will exist once everything in flight is applied.
+    /// Proposes an entry, or responds without one if there is nothing to propose: the requested state already exists,
+    /// or will exist once everything in flight is applied.
     pub(in crate::replica) fn propose_or_answer<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -453,6 +456,7 @@ impl Replica {
             return self.propose(context, proposal, Some(Awaits::Done(token)));
         }
         let on = self.group.raft().last_position().index;
-        Ok(self.confirm(context, Waiting::Reply(HeldReply { token, reply: Ok(Reply::Done), on }))?)
+        Ok(self
+            .confirm(context, Waiting::Response(HeldResponse { token, response: Ok(Response::Done), on }))?)
     }
 }

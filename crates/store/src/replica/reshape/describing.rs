@@ -107,7 +107,7 @@ impl Replica {
                 replica: member.replica,
                 is_voter: members.is_voter(node),
             };
-            out.descriptions.push(Description {
+            out.ranges.descriptions.push(Description {
                 range: self.state.range(),
                 epoch: now.0.epoch,
                 bounds: self.state.descriptor().bounds(),

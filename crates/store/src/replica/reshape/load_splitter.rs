@@ -82,7 +82,7 @@ impl Replica {
         // ever.
         let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(context);
         let Some(leadership) = self.leadership.as_mut().filter(|_| may_split) else { return Ok(()) };
-        out.splits.extend(layout.next_split(&self.state.descriptor().bounds()).cloned());
+        out.router.splits.extend(layout.next_split(&self.state.descriptor().bounds()).cloned());
         if spares_copy {
             return Ok(());
         }
@@ -93,7 +93,7 @@ impl Replica {
             RangeKind::Unsplit | RangeKind::System => 0,
             RangeKind::User => settings.split_requests_per_second,
         };
-        out.splits.extend(load_splitter.key_by_load(now, limit));
+        out.router.splits.extend(load_splitter.key_by_load(now, limit));
         self.look_at_size(context, out)
     }
 }

@@ -19,12 +19,12 @@ use super::size::Size;
 use crate::command::control::Fence;
 use crate::command::effects::{Body, MergeStep};
 use crate::mutant::{Mutant, planted};
-use crate::range::{Gaps, Merging, RecentChanges};
+use crate::range::{Merging, RecentChanges, TombstoneSpans};
 use crate::replica::oracle::Job;
 use crate::replica::{Context, Outbox, Replica, SnapshotEvent, StoreFault};
 
 /// A merge is given up after this many election timeouts.
-const PATIENCE: u32 = 3;
+const MERGE_TIMEOUT_ELECTIONS: u32 = 3;
 
 /// What the leader of the left half knows about an attempt.
 #[derive(Debug)]
@@ -86,8 +86,9 @@ impl Replica {
 
     /// Gives up a merge that takes too long, or thaws once the left half has.
     pub(in crate::replica) fn look_at_merge<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
-        let (now, patience) = (context.now.time, PATIENCE * context.settings.raft.election_timeout);
-        if self.attempt(now).is_some_and(|(attempt, _)| now.since(attempt.since) >= patience) {
+        let (now, timeout) =
+            (context.now.time, MERGE_TIMEOUT_ELECTIONS * context.settings.raft.election_timeout);
+        if self.attempt(now).is_some_and(|(attempt, _)| now.since(attempt.since) >= timeout) {
             self.queue(Job::Merge(self.fence(), MergeStep::Abort), out);
         } else if self.may_take(context, MergeStep::Thaw) {
             self.queue(Job::Merge(self.fence(), MergeStep::Thaw), out);
@@ -156,12 +157,12 @@ impl Replica {
         if !planted(Mutant::FloorSurvivesMerge) {
             self.recent = RecentChanges::after(&self.state);
         }
-        if !planted(Mutant::GapsSurviveMerge) {
-            self.gaps = Gaps::new(context.settings.gap_keys);
+        if !planted(Mutant::TombstoneSpansSurviveMerge) {
+            self.tombstone_spans = TombstoneSpans::new(context.settings.tombstone_span_keys);
         }
         self.timers.start_missing(&self.state, context.now.time);
         out.snapshots.push(SnapshotEvent::Obsolete { range: self.state.range() });
-        out.absorbed.push(right);
+        out.ranges.absorbed.push(right);
         Ok(())
     }
 }

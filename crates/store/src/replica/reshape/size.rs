@@ -233,7 +233,7 @@ impl Replica {
     fn begin_scan<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         let scan = SizeScan::new(self.state.span(), split_limit(context).saturating_mul(2));
         self.size.progress = Progress::Scanning(Box::new(scan));
-        out.sweeps.push((self.state.range(), SweepPriority::Leisurely));
+        out.scheduler.sweeps.push((self.state.range(), SweepPriority::Leisurely));
     }
 
     /// Takes the next step towards a split by size, if one is due.
@@ -264,9 +264,9 @@ impl Replica {
             Progress::Scanning(_) | Progress::Checking { .. }
                 if self.size.bytes.is_some_and(|bytes| bytes > limit) =>
             {
-                out.sweeps.push((self.state.range(), SweepPriority::Split));
+                out.scheduler.sweeps.push((self.state.range(), SweepPriority::Split));
             }
-            Progress::Splitting(key) => out.splits.push(key.clone()),
+            Progress::Splitting(key) => out.router.splits.push(key.clone()),
             Progress::Idle | Progress::Scanning(_) | Progress::Checking { .. } => {}
         }
         Ok(())

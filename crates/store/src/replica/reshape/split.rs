@@ -24,7 +24,7 @@ pub const MAX_RANGES: usize = 250_000;
 pub const MAX_REPLICAS: usize = 16_384;
 
 /// How many election timeouts a new leader waits for its first commit before it asks the other nodes, and asks again.
-const FIRST_COMMIT_PATIENCE: u32 = 3;
+const FIRST_COMMIT_TIMEOUT_ELECTIONS: u32 = 3;
 
 pub(in crate::replica) const RESHAPING: RequestError =
     RequestError::Busy { what: "the range is being split or merged", delay_millis: SHORT_MILLIS };
@@ -75,7 +75,7 @@ impl Replica {
                 // The first split moves all keys to a user range, which is then split at the key.
                 RangeKind::Unsplit | RangeKind::System if proposal.is_some() => {
                     self.propose(context, proposal, None)?;
-                    out.returned.push(Call::new(token, Request::Split { key }));
+                    out.router.returned.push(Call::new(token, Request::Split { key }));
                     Ok(())
                 }
                 RangeKind::Unsplit | RangeKind::System | RangeKind::User => {
@@ -132,7 +132,7 @@ impl Replica {
             });
         }
         batch.changes.extend(created.changes);
-        out.split_children.push(SplitChild { state: child, recent, timers, size });
+        out.ranges.split_children.push(SplitChild { state: child, recent, timers, size });
         Ok(())
     }
 
@@ -156,15 +156,16 @@ impl Replica {
     /// lost disk knew to be committed. Followers that have the child then refuse its snapshots, so it gets no majority.
     pub(in crate::replica) fn ask_applied<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
         let Some((leadership, system)) = self.leadership.as_mut().zip(context.system) else { return };
-        let patience = FIRST_COMMIT_PATIENCE * context.settings.raft.election_timeout;
-        if leadership.overlay.is_some() || context.now.time.since(leadership.asked_at) < patience {
+        let timeout = FIRST_COMMIT_TIMEOUT_ELECTIONS * context.settings.raft.election_timeout;
+        if leadership.overlay.is_some() || context.now.time.since(leadership.asked_at) < timeout {
             return;
         }
         leadership.asked_at = context.now.time;
         let message = ControlMessage::AskApplied(self.state.range(), self.state.descriptor().bounds());
         // The child may have left the members of this range by now.
         let nodes = system.configuration().members.iter().map(|(&node, of)| Target { node, disk: of.disk });
-        out.control_messages
+        out.network
+            .control_messages
             .extend(nodes.filter(|to| *to != context.peers.me()).map(|to| (to, message.clone())));
     }
 
@@ -179,7 +180,7 @@ impl Replica {
 
     pub(in crate::replica) fn ask_bounds(&self, leader: &Header, out: &mut Outbox) {
         let to = Target { node: leader.from.node, disk: leader.from.disk };
-        out.control_messages.push((to, ControlMessage::AskBounds { range: self.state.range() }));
+        out.network.control_messages.push((to, ControlMessage::AskBounds { range: self.state.range() }));
     }
 }
 

@@ -5,7 +5,7 @@ use raft::{LogIndex, LogPosition, Message, SnapshotId, SnapshotMeta};
 use storage::engine::Engine;
 
 use crate::mutant::{Mutant, planted};
-use crate::range::{Gaps, RangeState, RecentChanges};
+use crate::range::{RangeState, RecentChanges, TombstoneSpans};
 use crate::replica::group::LogSize;
 use crate::replica::leases::{Inquiry, Timers};
 use crate::replica::reshape::Size;
@@ -88,8 +88,8 @@ impl Replica {
         if !planted(Mutant::FloorSurvivesSnapshot) {
             self.recent = RecentChanges::after(&self.state);
         }
-        if !planted(Mutant::GapsSurviveSnapshot) {
-            self.gaps = Gaps::new(context.settings.gap_keys);
+        if !planted(Mutant::TombstoneSpansSurviveSnapshot) {
+            self.tombstone_spans = TombstoneSpans::new(context.settings.tombstone_span_keys);
         }
         if !planted(Mutant::TimersSurviveSnapshot) {
             self.timers = Timers::default();

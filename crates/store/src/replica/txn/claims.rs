@@ -7,11 +7,11 @@ use raft::{LogIndex, Time};
 use storage::engine::Engine;
 
 use super::Transactions;
-use super::waiting::PATIENCE;
-use crate::command::request::{Operation, Reply, Request, RequestError, Token, Write};
+use super::waiting::TIMEOUT_ELECTIONS;
+use crate::command::request::{Operation, Request, RequestError, Response, Token, Write};
 use crate::command::transaction::{Access, AccessTable, Priority};
 use crate::mutant::{Mutant, planted};
-use crate::replica::requests::{HeldReply, Refused, Waiting};
+use crate::replica::requests::{HeldResponse, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 
 /// The limit for the claims of a range, in bytes.
@@ -21,7 +21,7 @@ const CLAIM_TRIPS: u32 = 10;
 /// The round trips from a conflict until the next try of its transaction arrives.
 const NEXT_TRY_TRIPS: u32 = 4;
 /// The election timeouts that a claim lasts once its owner has outlasted one: less than a write is willing to wait.
-const EXTENDED_TIMEOUTS: u32 = PATIENCE - 1;
+const EXTENDED_TIMEOUTS: u32 = TIMEOUT_ELECTIONS - 1;
 /// How many expiries are remembered.
 const MAX_EXPIRED: usize = 256;
 
@@ -171,8 +171,8 @@ impl Replica {
             } else {
                 self.group.raft().last_position().index
             };
-            let reply = Ok(Reply::Claimed { timestamp, resume: access.keys.beyond(&bounds) });
-            Ok(self.confirm(context, Waiting::Reply(HeldReply { token, reply, on }))?)
+            let response = Ok(Response::Claimed { timestamp, resume: access.keys.beyond(&bounds) });
+            Ok(self.confirm(context, Waiting::Response(HeldResponse { token, response, on }))?)
         }))
     }
 
@@ -227,6 +227,6 @@ impl Replica {
                 out.refuse(call.token, RequestError::Busy { what, delay_millis: SHORT_MILLIS });
             }
         }
-        out.reply(token, Reply::Done);
+        out.respond(token, Response::Done);
     }
 }

@@ -45,7 +45,7 @@ pub(super) struct Coordination {
 
 impl Coordination {
     fn send(&self, to: &Bytes, step: TxnStep, out: &mut Outbox) {
-        out.steps.push(Message {
+        out.router.steps.push(Message {
             transaction: self.voted.transaction,
             from: self.anchor.clone(),
             to: to.clone(),
@@ -76,7 +76,7 @@ impl Transactions {
         if let Some(coordination) = self.undecided.remove(&transaction) {
             out.transactions.restarts += 1;
             let call = coordination.abort(out);
-            out.returned.extend(call);
+            out.router.returned.extend(call);
         }
     }
 
@@ -117,7 +117,7 @@ impl Transactions {
             coordination.ask_more(out);
         }
         if coordination.asked.is_empty() {
-            out.returned.extend(coordination.call.take());
+            out.router.returned.extend(coordination.call.take());
         }
     }
 
@@ -261,7 +261,7 @@ impl Replica {
         coordination.ask_more(out);
         if coordination.asked.is_empty() {
             // All spans in other ranges are empty.
-            out.returned.extend(coordination.call.take());
+            out.router.returned.extend(coordination.call.take());
         }
         own.attempts.extend(attempt.zip(Some(transaction)));
         own.undecided.insert(transaction, coordination);

@@ -28,9 +28,9 @@ use self::coordinator::Coordination;
 use self::participant::LockProbe;
 use self::resolver::Resolution;
 use self::waiting::Waiters;
-use super::requests::{HeldReply, Refused};
+use super::requests::{HeldResponse, Refused};
 use super::{Context, Outbox, Replica, StoreFault};
-use crate::command::request::{Reply, Token};
+use crate::command::request::{Response, Token};
 use crate::command::transaction::{Message, Priority, TxnStep};
 use crate::mutant::{Mutant, planted};
 use crate::range::Prescan;
@@ -182,15 +182,15 @@ impl Replica {
             TxnStep::Vote(_) | TxnStep::Blocked | TxnStep::Undecided(_) | TxnStep::Resolved(_) => Ok(None),
         };
         Ok(answer.map(|answer| match answer {
-            None => out.reply(token, Reply::Done),
+            None => out.respond(token, Response::Done),
             Some(step) if matches!(step, TxnStep::Undecided(_)) || planted(Mutant::AnswersBeforeApplied) => {
-                out.reply(token, Reply::TxnStep(Box::new(step)));
+                out.respond(token, Response::TxnStep(Box::new(step)));
             }
             // The log alone proves these answers, so they do not depend on a lease.
             Some(step) => {
-                let (reply, on) =
-                    (Ok(Reply::TxnStep(Box::new(step))), self.group.raft().last_position().index);
-                self.reply_when_applied(HeldReply { token, reply, on }, out);
+                let (response, on) =
+                    (Ok(Response::TxnStep(Box::new(step))), self.group.raft().last_position().index);
+                self.respond_when_applied(HeldResponse { token, response, on }, out);
             }
         }))
     }

@@ -11,7 +11,7 @@ use storage::engine::Engine;
 use super::waiting::Obstacle;
 use super::{Silence, Transactions};
 use crate::command::effects::Body;
-use crate::command::request::{Call, Consistency, Query, Read, Reply, RequestError, Scan, Token, Write};
+use crate::command::request::{Call, Consistency, Query, Read, RequestError, Response, Scan, Token, Write};
 use crate::command::transaction::{Access, Keys, Lock, Message, Priority, TxnStep, Vote};
 use crate::mutant::{Mutant, planted};
 use crate::range::{Overlay, Prescan, RangeState};
@@ -44,7 +44,7 @@ impl LockProbe {
     fn ask(&mut self, state: &RangeState, lock: &Lock, out: &mut Outbox) {
         self.is_asked = true;
         let (from, to) = (state.descriptor().start.clone(), lock.anchor.clone());
-        out.steps.push(Message {
+        out.router.steps.push(Message {
             transaction: lock.transaction,
             from,
             to,
@@ -140,13 +140,13 @@ impl Replica {
         Ok(entry.and_then(|entry| self.propose(context, entry, None)).map(|()| answer))
     }
 
-    /// Returns the locks that may hide changes which the reply to a read has to show. Locks in flight do not count:
+    /// Returns the locks that may hide changes which the response to a read has to show. Locks in flight do not count:
     /// their transactions have yet to ask for a timestamp.
     pub(in crate::replica) fn locks_over(
         &self,
         query: &Query,
         consistency: Consistency,
-        reply: &Reply,
+        response: &Response,
     ) -> Vec<Arc<Lock>> {
         if self.state.locks().is_empty() {
             return Vec::new();
@@ -162,8 +162,8 @@ impl Replica {
             lock.written_at < at && probe(lock).is_none_or(|probe| probe.undecided_at < at)
         };
         // The next pages are read at the timestamp of the first, so that must be right for the whole span.
-        let resume = match (reply, consistency) {
-            (Reply::Page { page, .. }, Consistency::Snapshot(_)) => page.resume.as_ref(),
+        let resume = match (response, consistency) {
+            (Response::Page { page, .. }, Consistency::Snapshot(_)) => page.resume.as_ref(),
             _ => None,
         };
         let access = Access { keys: shown(query, resume), is_exclusive: false };
@@ -181,7 +181,7 @@ impl Replica {
     ) {
         if !matches!(consistency, Consistency::Snapshot(_)) {
             // At a fixed timestamp, later locks cannot hold it up again.
-            return out.returned.push(Call::read(token, query, Consistency::Linearizable));
+            return out.router.returned.push(Call::read(token, query, Consistency::Linearizable));
         }
         let (Some(Leadership { overlay: Some(overlay), transactions, .. }), Some(last)) =
             (&mut self.leadership, locks.last())

@@ -38,7 +38,12 @@ impl Resolution {
     fn tell(&self, to: &Bytes, out: &mut Outbox) {
         let Commit { transaction, timestamp, .. } = self.commit;
         let step = TxnStep::Resolve(Some(timestamp));
-        out.steps.push(Message { transaction, from: self.commit.anchor.clone(), to: to.clone(), step });
+        out.router.steps.push(Message {
+            transaction,
+            from: self.commit.anchor.clone(),
+            to: to.clone(),
+            step,
+        });
     }
 
     fn tell_more(&mut self, out: &mut Outbox) {

@@ -5,7 +5,7 @@ use keys::KeyPosition;
 
 use super::Transactions;
 use super::participant::shown;
-use super::waiting::{Obstacle, PATIENCE};
+use super::waiting::{Obstacle, TIMEOUT_ELECTIONS};
 use crate::command::request::{Call, Request, RequestError};
 use crate::command::transaction::{Access, Lock, Locks};
 use crate::replica::{Context, Outbox};
@@ -18,13 +18,14 @@ impl Transactions {
         locks: &Locks,
         out: &mut Outbox,
     ) {
-        let (Some(system), patience) = (context.system, PATIENCE * context.settings.raft.election_timeout)
+        let (Some(system), timeout) =
+            (context.system, TIMEOUT_ELECTIONS * context.settings.raft.election_timeout)
         else {
             return;
         };
         for lock in locks.iter() {
             let probe = self.probes.get_mut(&lock.transaction);
-            if probe.is_none_or(|probe| probe.unanswered_for(context.now.time) < patience) {
+            if probe.is_none_or(|probe| probe.unanswered_for(context.now.time) < timeout) {
                 continue;
             }
             let Some(anchor) = system.state().directory().nearest(KeyPosition::at(&lock.anchor)) else {

@@ -16,7 +16,7 @@ use crate::range::Tick;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 
 /// How long a request waits in all, in election timeouts. That is enough for another range to replace its leader.
-pub(super) const PATIENCE: u32 = 3;
+pub(super) const TIMEOUT_ELECTIONS: u32 = 3;
 /// Waiters get one part in so many of the budget for requests. Those that they wait for need some of it, too.
 const SHARE: usize = 4;
 
@@ -51,7 +51,9 @@ pub(super) struct Waiters {
 impl Call {
     /// Returns when the request stops waiting.
     pub(super) fn deadline<L, E>(&mut self, context: &Context<'_, L, E>) -> Time {
-        *self.until.get_or_insert(context.now.time + PATIENCE * context.settings.raft.election_timeout)
+        *self
+            .until
+            .get_or_insert(context.now.time + TIMEOUT_ELECTIONS * context.settings.raft.election_timeout)
     }
 
     pub(in crate::replica) fn priority(&self) -> Option<Priority> {
@@ -75,9 +77,14 @@ impl Call {
             Request::TxnStep(_) if planted(Mutant::BlockedPartUnreported) => {}
             Request::TxnStep(part) => {
                 let (from, to) = (part.to.clone(), part.from.clone());
-                out.steps.push(Message { transaction: part.transaction, from, to, step: TxnStep::Blocked });
+                out.router.steps.push(Message {
+                    transaction: part.transaction,
+                    from,
+                    to,
+                    step: TxnStep::Blocked,
+                });
             }
-            _ => out.blocked.push(self.token),
+            _ => out.clients.blocked.push(self.token),
         }
     }
 
@@ -107,7 +114,7 @@ impl Waiters {
             calls.sort_by_key(Call::priority);
             woken.append(&mut calls);
         }
-        out.returned.extend(self.released(woken));
+        out.router.returned.extend(self.released(woken));
     }
 
     /// Removes some of the requests that wait for an obstacle.

@@ -15,7 +15,7 @@ use storage::memory::MemoryEngine;
 use crate::command::effects::{Body, Change, Effects, Record, Written, encode};
 use crate::range::{RangeState, apply, state_hash};
 use crate::snapshot::{
-    ChunkContent, ChunkReply, ChunkRequest, Format, Piece, Receiving, Settings, Snapshots,
+    ChunkContent, ChunkRequest, ChunkResponse, Format, Piece, Receiving, Settings, Snapshots,
 };
 use crate::types::ClusterVersion;
 
@@ -187,10 +187,10 @@ impl Node {
     }
 
     /// Answers a request, after reading more data if that is necessary.
-    pub(crate) fn serve(&mut self, from: NodeId, request: ChunkRequest) -> ChunkReply {
+    pub(crate) fn serve(&mut self, from: NodeId, request: ChunkRequest) -> ChunkResponse {
         loop {
-            if let Some(reply) = self.snapshots.serve(from, &request).unwrap() {
-                return reply;
+            if let Some(response) = self.snapshots.serve(from, &request).unwrap() {
+                return response;
             }
             assert!(self.snapshots.is_export_due(), "{request:?} is never answered");
             self.snapshots.export_step(1).unwrap();
@@ -231,16 +231,16 @@ pub(crate) fn carry(from: &mut Node, to: &mut Node) -> (Receiving, usize) {
         }
         for (node, request) in requests {
             assert_eq!(node, from.id);
-            let reply = from.serve(to.id, request);
-            sent += data_bytes(&reply);
-            to.snapshots.on_reply(from.id, reply);
+            let response = from.serve(to.id, request);
+            sent += data_bytes(&response);
+            to.snapshots.on_response(from.id, response);
         }
     }
 }
 
-/// Returns the size of the data in a reply, without the list of tables.
-pub(crate) fn data_bytes(reply: &ChunkReply) -> usize {
-    match (&reply.content, &reply.piece) {
+/// Returns the size of the data in a response, without the list of tables.
+pub(crate) fn data_bytes(response: &ChunkResponse) -> usize {
+    match (&response.content, &response.piece) {
         (_, Piece::List { .. }) | (ChunkContent::Gone, _) => 0,
         (ChunkContent::Chunk { data, .. }, _) => data.len(),
     }

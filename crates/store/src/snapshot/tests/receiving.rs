@@ -8,7 +8,7 @@ use storage::key::{encode_value, user_span, version};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, carry, data_bytes, fetch_of, meta};
 use crate::snapshot::manifest::ManifestError;
-use crate::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Piece, Receiving};
+use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Piece, Receiving};
 use crate::types::codec::Malformed;
 
 /// Creates a sender and an empty receiver that has accepted its offer.
@@ -35,15 +35,15 @@ fn size(node: &Node) -> usize {
     usize::try_from(node.engine.estimate(&spans).unwrap().stored_bytes).unwrap()
 }
 
-/// Exchanges this many rounds of requests and replies. Returns the number of bytes sent.
+/// Exchanges this many rounds of requests and responses. Returns the number of bytes sent.
 fn rounds(sender: &mut Node, receiver: &mut Node, rounds: usize) -> usize {
     let mut sent = 0;
     for _ in 0..rounds {
         assert_eq!(step(receiver), Receiving::Waiting);
         for (_, request) in receiver.snapshots.take_requests() {
-            let reply = sender.serve(receiver.id, request);
-            sent += data_bytes(&reply);
-            receiver.snapshots.on_reply(sender.id, reply);
+            let response = sender.serve(receiver.id, request);
+            sent += data_bytes(&response);
+            receiver.snapshots.on_response(sender.id, response);
         }
     }
     sent
@@ -200,8 +200,8 @@ fn requests_in_flight_are_bounded_and_repeated_when_late() {
         let (lists, others) = receiver.snapshots.take_requests().into_iter().partition::<Vec<_>, _>(is_list);
         pieces.extend(others);
         for (_, request) in lists {
-            let reply = sender.serve(receiver.id, request);
-            receiver.snapshots.on_reply(sender.id, reply);
+            let response = sender.serve(receiver.id, request);
+            receiver.snapshots.on_response(sender.id, response);
         }
     }
     assert_eq!(pieces.len(), SETTINGS.window);
@@ -275,8 +275,8 @@ fn snapshots_that_do_not_fit_are_refused_and_leave_nothing() {
                 if matches!(request.piece, Piece::Block { .. }) {
                     return None;
                 }
-                let reply = sender.serve(receiver.id, request);
-                receiver.snapshots.on_reply(sender.id, reply);
+                let response = sender.serve(receiver.id, request);
+                receiver.snapshots.on_response(sender.id, response);
             }
         }
     };
@@ -295,21 +295,21 @@ fn a_transfer_ends_when_the_space_runs_out() {
             other => panic!("{other:?}"),
         }
         for (_, request) in receiver.snapshots.take_requests() {
-            let reply = sender.serve(receiver.id, request);
-            receiver.snapshots.on_reply(sender.id, reply);
+            let response = sender.serve(receiver.id, request);
+            receiver.snapshots.on_response(sender.id, response);
         }
     };
     assert!(matches!(failure, Failure::NoSpace { free: 10, .. }), "{failure:?}");
     assert_eq!(receiver.engine.stagings(), Ok(Vec::new()));
 }
 
-/// Replies to the first request with `bytes`.
+/// Responds to the first request with `bytes`.
 fn receive_list(receiver: &mut Node, id: SnapshotId, bytes: &Bytes) -> Receiving {
     receiver.snapshots.fetch(fetch_of(NodeId(1), id, meta(LogIndex(150))));
     let content =
         ChunkContent::Chunk { data: bytes.clone(), crc: crc32fast::hash(bytes), total: bytes.len() as u64 };
     let piece = Piece::List { offset: 0 };
-    receiver.snapshots.on_reply(NodeId(1), ChunkReply { range: RANGE, id, piece, content });
+    receiver.snapshots.on_response(NodeId(1), ChunkResponse { range: RANGE, id, piece, content });
     step(receiver)
 }
 
@@ -319,8 +319,8 @@ fn a_wrong_list_ends_the_transfer() {
     let mut list = Vec::new();
     while list.len() < 600 {
         let piece = Piece::List { offset: list.len() as u64 };
-        let reply = sender.serve(receiver.id, ChunkRequest { range: RANGE, id, piece });
-        let ChunkContent::Chunk { data, .. } = reply.content else { panic!("the snapshot exists") };
+        let response = sender.serve(receiver.id, ChunkRequest { range: RANGE, id, piece });
+        let ChunkContent::Chunk { data, .. } = response.content else { panic!("the snapshot exists") };
         list.extend_from_slice(&data);
     }
     let whole = Bytes::from(list);
@@ -345,7 +345,7 @@ fn a_wrong_list_ends_the_transfer() {
 }
 
 #[test]
-fn damaged_duplicate_and_unrelated_replies_are_dropped() {
+fn damaged_duplicate_and_unrelated_responses_are_dropped() {
     let (mut sender, mut receiver, id) = pair(1);
     let mut random = Random(4);
     let receiving = loop {
@@ -356,22 +356,22 @@ fn damaged_duplicate_and_unrelated_replies_are_dropped() {
         let mut requests = receiver.snapshots.take_requests();
         requests.reverse();
         for (_, request) in requests {
-            let reply = sender.serve(receiver.id, request);
-            let ChunkContent::Chunk { data, crc, total } = &reply.content else {
+            let response = sender.serve(receiver.id, request);
+            let ChunkContent::Chunk { data, crc, total } = &response.content else {
                 panic!("the snapshot exists")
             };
             let mut other = data.to_vec();
             let at = random.below(other.len());
             other[at] ^= 1 << random.below(8);
             let content = ChunkContent::Chunk { data: other.into(), crc: *crc, total: *total };
-            receiver.snapshots.on_reply(sender.id, ChunkReply { content, ..reply.clone() });
+            receiver.snapshots.on_response(sender.id, ChunkResponse { content, ..response.clone() });
             receiver
                 .snapshots
-                .on_reply(NodeId(9), ChunkReply { content: ChunkContent::Gone, ..reply.clone() });
+                .on_response(NodeId(9), ChunkResponse { content: ChunkContent::Gone, ..response.clone() });
             let (of, content) = (SnapshotId(id.0 ^ 1), ChunkContent::Gone);
-            receiver.snapshots.on_reply(sender.id, ChunkReply { id: of, content, ..reply.clone() });
-            receiver.snapshots.on_reply(sender.id, reply.clone());
-            receiver.snapshots.on_reply(sender.id, reply);
+            receiver.snapshots.on_response(sender.id, ChunkResponse { id: of, content, ..response.clone() });
+            receiver.snapshots.on_response(sender.id, response.clone());
+            receiver.snapshots.on_response(sender.id, response);
         }
     };
     assert_eq!(receiving, Receiving::Received(id));
@@ -385,16 +385,16 @@ fn tables_that_are_wrong_twice_end_the_transfer() {
     let mut wrong = 0;
     let failure = loop {
         for (_, request) in receiver.snapshots.take_requests() {
-            let mut reply = sender.serve(receiver.id, request.clone());
+            let mut response = sender.serve(receiver.id, request.clone());
             if let (Piece::Block { table: 3, block: 0 }, ChunkContent::Chunk { data, crc, .. }) =
-                (request.piece, &mut reply.content)
+                (request.piece, &mut response.content)
             {
                 let mut forged = data.to_vec();
                 forged[20] ^= 1;
                 (*data, *crc) = (forged.clone().into(), crc32fast::hash(&forged));
                 wrong += 1;
             }
-            receiver.snapshots.on_reply(sender.id, reply);
+            receiver.snapshots.on_response(sender.id, response);
         }
         match step(&mut receiver) {
             Receiving::Failed(of, failure) if of == id => break failure,
@@ -415,8 +415,8 @@ fn steps_respect_their_budget() {
             Receiving::Busy => steps += 1,
             Receiving::Waiting => {
                 for (_, request) in receiver.snapshots.take_requests() {
-                    let reply = sender.serve(receiver.id, request);
-                    receiver.snapshots.on_reply(sender.id, reply);
+                    let response = sender.serve(receiver.id, request);
+                    receiver.snapshots.on_response(sender.id, response);
                 }
             }
             Receiving::Received(_) => {

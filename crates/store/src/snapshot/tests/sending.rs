@@ -7,13 +7,13 @@ use storage::engine::{Engine, EngineError};
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, SUPPORTED, carry, fetch_of, meta};
 use crate::range::StateError;
 use crate::snapshot::manifest::snapshot_id;
-use crate::snapshot::{ChunkContent, ChunkReply, ChunkRequest, Format, Manifest, Piece, Receiving};
+use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Format, Manifest, Piece, Receiving};
 
 const OTHER: NodeId = NodeId(2);
 
 fn serve(node: &mut Node, id: SnapshotId, piece: Piece) -> ChunkContent {
-    let reply = node.serve(OTHER, ChunkRequest { range: RANGE, id, piece: piece.clone() });
-    let ChunkReply { range, id: of, piece: also, content } = reply;
+    let response = node.serve(OTHER, ChunkRequest { range: RANGE, id, piece: piece.clone() });
+    let ChunkResponse { range, id: of, piece: also, content } = response;
     assert_eq!((range, of, also), (RANGE, id, piece));
     content
 }
@@ -161,7 +161,7 @@ fn requests_for_missing_pieces_find_them_gone() {
     let end = ChunkRequest { range: RANGE, id, piece: Piece::Block { table: u32::MAX, block: 0 } };
     assert_eq!(node.snapshots.serve(OTHER, &end), Ok(None), "there may be more tables");
     let mut offset = 0;
-    while let Some(ChunkReply { content: ChunkContent::Chunk { data, .. }, .. }) = {
+    while let Some(ChunkResponse { content: ChunkContent::Chunk { data, .. }, .. }) = {
         let piece = Piece::List { offset };
         node.snapshots.export_step(ENOUGH).unwrap();
         node.snapshots.serve(OTHER, &ChunkRequest { range: RANGE, id, piece }).unwrap()

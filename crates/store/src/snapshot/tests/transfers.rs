@@ -14,7 +14,8 @@ use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SUPPORTED, fetch_of, meta
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::{RangeState, state_hash};
 use crate::snapshot::{
-    ChunkContent, ChunkReply, ChunkRequest, Failure, Format, Install, Piece, Receiving, Stage, finish_intent,
+    ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Install, Piece, Receiving, Stage,
+    finish_intent,
 };
 
 /// The cases that the runs must cover.
@@ -46,7 +47,7 @@ const MARKS: usize = Mark::OwnWrites as usize + 1;
 
 enum Message {
     Request(NodeId, ChunkRequest),
-    Reply(NodeId, ChunkReply),
+    Response(NodeId, ChunkResponse),
 }
 
 struct World {
@@ -193,36 +194,36 @@ impl World {
                 }
                 let sender = &mut self.senders[usize::from(to == NodeId(2))];
                 match sender.snapshots.serve(self.receiver.id, &request).unwrap() {
-                    Some(reply) => self.network.push(Message::Reply(to, reply)),
+                    Some(response) => self.network.push(Message::Response(to, response)),
                     None => self.network.push(Message::Request(to, request)),
                 }
             }
-            Message::Reply(from, reply) => {
+            Message::Response(from, response) => {
                 if self.random.one_in(40) {
-                    self.network.push(Message::Reply(from, reply.clone()));
+                    self.network.push(Message::Response(from, response.clone()));
                 }
                 let damages = self.random.one_in(40);
-                let reply = if damages { self.damaged(reply) } else { reply };
-                self.receiver.snapshots.on_reply(from, reply);
+                let response = if damages { self.damaged(response) } else { response };
+                self.receiver.snapshots.on_response(from, response);
             }
         }
     }
 
     /// Flips a bit of the data. Except for the list, the checksum is sometimes updated to match, which must be detected
     /// as well.
-    fn damaged(&mut self, mut reply: ChunkReply) -> ChunkReply {
-        if let ChunkContent::Chunk { data, crc, .. } = &mut reply.content
+    fn damaged(&mut self, mut response: ChunkResponse) -> ChunkResponse {
+        if let ChunkContent::Chunk { data, crc, .. } = &mut response.content
             && !data.is_empty()
         {
             let mut bytes = data.to_vec();
             let at = self.random.below(bytes.len());
             bytes[at] ^= 1 << self.random.below(8);
             *data = bytes.into();
-            if !matches!(reply.piece, Piece::List { .. }) && self.random.one_in(2) {
+            if !matches!(response.piece, Piece::List { .. }) && self.random.one_in(2) {
                 *crc = crc32fast::hash(data);
             }
         }
-        reply
+        response
     }
 
     // ---- receiving ----------------------------------------------------------------------------------

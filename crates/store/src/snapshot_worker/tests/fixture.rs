@@ -100,7 +100,7 @@ pub(super) fn carry(from: &mut Side, to: &mut Side) -> (StoreCall, u32) {
     panic!("the transfer never ends");
 }
 
-/// Delivers all pending requests and the replies to them. Returns the calls of the sender and of the receiver to
+/// Delivers all pending requests and the responses to them. Returns the calls of the sender and of the receiver to
 /// their stores.
 pub(super) fn round(from: &mut Side, to: &mut Side) -> [Vec<StoreCall>; 2] {
     let asked = to.run();

@@ -9,7 +9,7 @@ use super::fixture::{Side, TICK, carry, round, settings, wanted, wanted_of};
 use crate::replica::SnapshotEvent;
 use crate::snapshot::pace::{Load, Urgency};
 use crate::snapshot::tests::fixture::{RANGE, fetch_of, meta};
-use crate::snapshot::{ChunkReply, ChunkRequest, Failure, Piece};
+use crate::snapshot::{ChunkRequest, ChunkResponse, Failure, Piece};
 use crate::snapshot_worker::{ChunkMessage, Settings};
 use crate::store::StoreCall;
 
@@ -94,7 +94,7 @@ fn throttled_copies_take_turns() {
     assert_eq!(sender.worker.allowed(range), 0);
     let request = ChunkRequest { range, id: SnapshotId(1), piece: Piece::List { offset: 0 } };
     sender.worker.receive(to, ChunkMessage::Request(request.clone())).unwrap();
-    let answer = (to, ChunkMessage::Reply(ChunkReply::gone(request)));
+    let answer = (to, ChunkMessage::Response(ChunkResponse::gone(request)));
     let mut sent = Vec::new();
     while !sent.contains(&answer) {
         assert!(sent.len() <= 1, "one copy had {} turns in a row", sent.len());
@@ -175,7 +175,7 @@ fn waiting_requests_are_bounded_and_unknown_nodes_cause_no_work() {
         |range, number| ChunkRequest { range, id: SnapshotId(number), piece: Piece::List { offset: 0 } };
     let unknown = request(RangeId(99), 1);
     side.worker.receive(NodeId(9), ChunkMessage::Request(unknown.clone())).unwrap();
-    let gone = ChunkMessage::Reply(ChunkReply::gone(unknown));
+    let gone = ChunkMessage::Response(ChunkResponse::gone(unknown));
     assert_eq!(side.run().messages, [(NodeId(9), gone)]);
     assert!(side.worker.status().is_empty(), "an unknown range creates no state");
     side.offer(NodeId(3));

@@ -14,11 +14,11 @@ use crate::command::request::{Request, Token};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Replica};
 use crate::store::balancer::check_dispensable;
-use crate::store::{AdminError, AdminReply, Store};
+use crate::store::{AdminError, AdminResponse, Store};
 use crate::types::ClusterVersion;
 
 /// How long a call waits for the user ranges, in election timeouts.
-const PATIENCE: u32 = 3;
+const TIMEOUT_ELECTIONS: u32 = 3;
 
 /// The most members that programs before [`ClusterVersion::MANY_MEMBERS`] can read from their logs.
 pub(super) const FORMER_MAX_MEMBERS: usize = 64;
@@ -57,7 +57,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let (members, are_gone) = (system.members().1, removal != Removal::Drained);
         // A removal that waits for its ranges must not delay that of a lost node.
         if are_gone && let Some(waiting) = self.decommission.abandon_if_waiting() {
-            self.admin_replies.push((waiting, Err(ChangeError::InProgress.into())));
+            self.admin_responses.push((waiting, Err(ChangeError::InProgress.into())));
         }
         if self.decommission.is_running() {
             return Err(ChangeError::InProgress.into());
@@ -111,9 +111,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Takes the result of changes that the first range has made.
     pub(crate) fn members_changed(&mut self, now: Now, token: Token, result: ChangeResult) {
-        let until = now.time + PATIENCE * self.settings.raft.election_timeout;
+        let until = now.time + TIMEOUT_ELECTIONS * self.settings.raft.election_timeout;
         if let Some(result) = self.decommission.changed(token, result, until) {
-            self.admin_replies.push((token, Ok(AdminReply::Changed(result))));
+            self.admin_responses.push((token, Ok(AdminResponse::Changed(result))));
         }
     }
 
@@ -135,7 +135,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             Action::Fail(error) => Err(error),
         };
         if let Err(error) = result {
-            self.admin_replies.extend(self.decommission.abandon().map(|token| (token, Err(error))));
+            self.admin_responses.extend(self.decommission.abandon().map(|token| (token, Err(error))));
         }
     }
 }

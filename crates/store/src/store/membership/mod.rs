@@ -21,7 +21,7 @@ use storage::engine::Engine;
 use storage::log_store::LogReader;
 
 use super::disk::{BatchSeq, mirror};
-use super::{AdminError, AdminReply, Store};
+use super::{AdminError, AdminResponse, Store};
 use crate::command::request::Token;
 use crate::range::RangeState;
 use crate::replica::{Now, StoreFault};
@@ -33,14 +33,14 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         token: Token,
         cluster: ClusterId,
         voters: Vec<(NodeId, DiskId)>,
-    ) -> Option<Result<AdminReply, AdminError>> {
+    ) -> Option<Result<AdminResponse, AdminError>> {
         let current = self.replica_status(self.last, FIRST_RANGE).map(|status| status.raft.configuration);
         let checked = self.membership.check_bootstrap(cluster, &voters, current.as_deref());
         match checked {
             Err(error) => Some(Err(error)),
-            Ok(_) if current.is_some() => Some(Ok(AdminReply::Bootstrapped)),
+            Ok(_) if current.is_some() => Some(Ok(AdminResponse::Bootstrapped)),
             Ok(me) => {
-                let (batch, items) = (self.disk.next_batch(), &mut self.outbox.items);
+                let (batch, items) = (self.disk.next_batch(), &mut self.outbox.log.items);
                 self.membership.bootstrap(token, (cluster, me), voters, batch, items).err().map(Err)
             }
         }
@@ -48,7 +48,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Goes on joining now that the log batches up to `seq` are durable.
     pub(super) fn join_persisted(&mut self, now: Now, seq: BatchSeq) -> Result<(), StoreFault> {
-        let (batch, items) = (self.disk.next_batch(), &mut self.outbox.items);
+        let (batch, items) = (self.disk.next_batch(), &mut self.outbox.log.items);
         if let Some(member) = self.membership.identity_persisted(seq, batch, items) {
             self.peers.set_me(self.membership.target());
             mirror::write(self.disk.engine(), member)?;
@@ -56,7 +56,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if let Some(creation) = self.membership.replica_persisted(seq) {
             let state = RangeState::load(&self.disk.engine().view(), FIRST_RANGE, self.settings.supported)?;
             self.start_replica(now, state, creation.replica, creation.first)?;
-            self.admin_replies.extend(creation.token.map(|token| (token, Ok(AdminReply::Bootstrapped))));
+            self.admin_responses.extend(creation.token.map(|token| (token, Ok(AdminResponse::Bootstrapped))));
         }
         Ok(())
     }

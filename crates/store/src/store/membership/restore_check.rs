@@ -17,7 +17,7 @@ use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
 
 /// How many election timeouts a node waits for members that do not answer.
-const PATIENCE: u32 = 5;
+const TIMEOUT_ELECTIONS: u32 = 5;
 
 /// What becomes of a cluster whose disks were set back to different moments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,7 +55,7 @@ struct Inquiry {
     answered: BTreeSet<NodeId>,
     /// Whether one of them has not been looked at yet.
     has_news: bool,
-    /// Whether all members are compared, or the patience is over.
+    /// Whether all members are compared, or the timeout has passed.
     is_done: bool,
     is_torn: bool,
 }
@@ -122,7 +122,7 @@ impl RestoreCheck {
         let members = members.members.iter().map(|(&node, of)| Target { node, disk: of.disk });
         let owing: Vec<_> = members.filter(|member| !inquiry.answered.contains(&member.node)).collect();
         let waited = now.since(*inquiry.since.get_or_insert(now));
-        inquiry.is_done = owing.is_empty() || waited >= PATIENCE * settings.raft.election_timeout;
+        inquiry.is_done = owing.is_empty() || waited >= TIMEOUT_ELECTIONS * settings.raft.election_timeout;
         if inquiry.is_torn && owing.is_empty() {
             // A disk that is still replaying its directory may seem to lack a range.
             inquiry.ask_again();

@@ -1,6 +1,6 @@
 //! The cluster membership of a disk. An empty disk has none. It becomes a member, and gets its first replica, only
-//! through a bootstrap or through a leader that names exactly this disk. Either is durable before the node replies. From
-//! then on the disk belongs to that cluster, as the same node, even after the cluster has removed it.
+//! through a bootstrap or through a leader that names exactly this disk. Either is durable before the node responds.
+//! From then on the disk belongs to that cluster, as the same node, even after the cluster has removed it.
 
 use std::collections::BTreeMap;
 

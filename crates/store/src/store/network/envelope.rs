@@ -122,7 +122,7 @@ fn size_of(message: &Message) -> usize {
 mod tests {
     use super::*;
     use crate::command::control::{
-        Alive, AskTimers, Fence, Hearing, Inventory, InventoryItem, Order, RequestId, TimersPage,
+        Alive, AskTimers, Fence, Inventory, InventoryItem, Order, Reachability, RequestId, TimersPage,
         TimestampBlock, TimestampRequest,
     };
     use crate::command::effects::SessionUse;
@@ -204,7 +204,7 @@ mod tests {
                 applied: LogIndex(8),
                 remaining: vec![(LeaseName::Key("k".into()), std::time::Duration::from_millis(1_500))],
             })),
-            ControlMessage::Hearing(Hearing {
+            ControlMessage::Reachability(Reachability {
                 hears_receiver: true,
                 unlinked: vec![NodeId(2), NodeId(300)],
                 next_node: NodeId(301),
@@ -224,16 +224,17 @@ mod tests {
     }
 
     #[test]
-    fn version_0_1_0_reads_a_hearing_as_the_bounds_of_no_range() {
+    fn version_0_1_0_reads_reachability_as_the_bounds_of_no_range() {
         let encoded = |control| {
             let mut bytes = Vec::new();
             control::encode(&[control], &mut bytes);
             bytes
         };
-        let hearing = Hearing { hears_receiver: true, unlinked: vec![NodeId(7)], next_node: NodeId(9) };
+        let reachability =
+            Reachability { hears_receiver: true, unlinked: vec![NodeId(7)], next_node: NodeId(9) };
         let bounds = Bounds { start: vec![1, 1, 7, 9].into(), end: Bytes::new() };
         assert_eq!(
-            encoded(ControlMessage::Hearing(hearing)),
+            encoded(ControlMessage::Reachability(reachability)),
             encoded(ControlMessage::Bounds(RangeId(0), bounds))
         );
     }

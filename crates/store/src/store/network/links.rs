@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use raft::{Configuration, NodeId, Target, Time};
 
-use crate::command::control::{ControlMessage, Hearing};
+use crate::command::control::{ControlMessage, Reachability};
 use crate::mutant::{Mutant, planted};
 use crate::replica::Settings;
 
@@ -20,7 +20,7 @@ const LASTING: u32 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     /// The last report of each member that is heard directly, and how long this node has listened in vain since.
-    heard: BTreeMap<NodeId, (Hearing, Duration)>,
+    heard: BTreeMap<NodeId, (Reachability, Duration)>,
     /// By the node that they lead to.
     detours: BTreeMap<NodeId, Detour>,
     /// One end of each link that is cut, and since when.
@@ -41,9 +41,9 @@ impl Links {
     }
 
     /// Returns the report of a node if the link to it works in both directions.
-    fn report(&self, node: NodeId) -> Option<&Hearing> {
-        let (hearing, _) = self.heard.get(&node)?;
-        (hearing.hears_receiver || planted(Mutant::OneWayLinkCounts)).then_some(hearing)
+    fn report(&self, node: NodeId) -> Option<&Reachability> {
+        let (reachability, _) = self.heard.get(&node)?;
+        (reachability.hears_receiver || planted(Mutant::OneWayLinkCounts)).then_some(reachability)
     }
 
     /// Returns the nodes whose links to this one work.
@@ -88,8 +88,8 @@ impl Links {
     }
 
     /// Takes the report of a member.
-    pub(super) fn heard(&mut self, from: NodeId, hearing: Hearing) {
-        self.heard.insert(from, (hearing, Duration::ZERO));
+    pub(super) fn heard(&mut self, from: NodeId, reachability: Reachability) {
+        self.heard.insert(from, (reachability, Duration::ZERO));
     }
 
     /// Lets a heartbeat pass, chooses the detours, and tells every member which links work.
@@ -103,10 +103,10 @@ impl Links {
     ) {
         let (heartbeat, timeout) = (settings.raft.heartbeat, settings.raft.election_timeout);
         // The detour should be there before an election timeout. If connections are refused, an election may come first.
-        let patience = (timeout / 2).max(2 * heartbeat);
+        let max_silence = (timeout / 2).max(2 * heartbeat);
         self.heard.retain(|_, (_, silence)| {
             *silence += heartbeat;
-            *silence <= patience
+            *silence <= max_silence
         });
         let before = std::mem::take(&mut self.detours);
         let target = |node| Some(Target { node, disk: members.members.get(&node)?.disk });
@@ -115,9 +115,10 @@ impl Links {
         let unlinked: Vec<_> = known.filter(|node| *node != me && !self.is_linked(*node)).collect();
         for (&node, member) in members.members.iter().filter(|(node, _)| **node != me) {
             let hears_receiver = self.heard.contains_key(&node);
-            let hearing =
-                Hearing { hears_receiver, unlinked: unlinked.clone(), next_node: members.next_node };
-            control_messages.push((Target { node, disk: member.disk }, ControlMessage::Hearing(hearing)));
+            let reachability =
+                Reachability { hears_receiver, unlinked: unlinked.clone(), next_node: members.next_node };
+            control_messages
+                .push((Target { node, disk: member.disk }, ControlMessage::Reachability(reachability)));
             if self.is_linked(node) || planted(Mutant::NoDetour) {
                 continue;
             }

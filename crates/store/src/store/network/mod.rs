@@ -14,7 +14,7 @@ use storage::engine::Engine;
 use storage::log_store::LogReader;
 
 use super::Store;
-use crate::command::control::{ControlMessage, Hearing};
+use crate::command::control::{ControlMessage, Reachability};
 use crate::replica::{Now, Peers};
 
 /// Returns whether a node is this one, or has been heard lately.
@@ -41,17 +41,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.replicas.target(node) == Some(Target { node, disk })
     }
 
-    pub(super) fn take_hearing(&mut self, from: Peer, hearing: Hearing) {
+    pub(super) fn take_reachability(&mut self, from: Peer, reachability: Reachability) {
         // Without rounds, the report would never expire.
         if self.replicas.is_split() && self.is_member(from) {
-            self.links.heard(from.node, hearing);
+            self.links.heard(from.node, reachability);
         }
     }
 
     /// Chooses the detours, once per heartbeat.
     pub(super) fn check_links(&mut self, now: Now) {
         let Some(system) = self.replicas.system() else { return };
-        let (me, control_messages) = (self.membership.node(), &mut self.outbox.control_messages);
+        let (me, control_messages) = (self.membership.node(), &mut self.outbox.network.control_messages);
         self.links.heartbeat(now.time, me, system.configuration(), &self.settings, control_messages);
         for far in self.links.lasting_detours(now.time, &self.settings) {
             self.hand_over_snapshots(now, far);
@@ -86,6 +86,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if to != self.membership.node() {
             let target = self.replicas.target(to).filter(|_| self.links.is_linked(to));
             self.outbox
+                .network
                 .control_messages
                 .extend(target.map(|target| (target, ControlMessage::Relayed { to, envelope })));
         } else if let Ok(mut opened) = NodeEnvelope::decode(envelope) {

@@ -10,12 +10,12 @@ use std::time::Duration;
 use keys::Timestamp;
 use raft::{Boot, RangeId, Target, Time};
 
-use super::stock::{SPARES, Stock};
+use super::stock::{PREFETCH_COUNT, Stock};
 use crate::command::control::{RequestId, TimestampBlock, TimestampRequest};
 use crate::command::layout::Layout;
-use crate::command::request::{self, Reply, RequestError, Token};
+use crate::command::request::{self, RequestError, Response, Token};
 use crate::mutant::{Mutant, planted};
-use crate::replica::{Settings, Spares};
+use crate::replica::{Prefetched, Settings};
 
 /// How long new jobs wait for the answer to the last request before they get one of their own.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -46,8 +46,8 @@ struct InFlight {
     /// The sum of what those need.
     demand: Demand,
     begins: Vec<Token>,
-    /// If the request ends with spares: the layout at the time.
-    spares_for: Option<Arc<Layout>>,
+    /// If the request ends with prefetched timestamps: the layout at the time.
+    prefetch_for: Option<Arc<Layout>>,
     since: Time,
     block: Option<TimestampBlock>,
 }
@@ -118,13 +118,13 @@ impl OracleClient {
         (last.request.ranges == 0 && self.in_flight.len() < MAX_IN_FLIGHT).then_some(last.since + PAUSE)
     }
 
-    /// Opens the request that is due. `ask` adds what a range needs. With a layout, the request ends with spares for its
-    /// local ranges. Returns false if nobody needs anything new.
+    /// Opens the request that is due. `ask` adds what a range needs. With a layout, the request ends with prefetched
+    /// timestamps for its local ranges. Returns false if nobody needs anything new.
     pub(super) fn open(
         &mut self,
         now: Time,
         boot: Boot,
-        spares_for: Option<Arc<Layout>>,
+        prefetch_for: Option<Arc<Layout>>,
         mut ask: impl FnMut(RangeId, &mut TimestampRequest),
     ) -> bool {
         self.last_number += 1;
@@ -139,19 +139,19 @@ impl OracleClient {
             ranges.extend((own.timestamps > 0).then_some((range, own)));
             demand = demand.plus(own);
         }
-        if ranges.is_empty() && begins.is_empty() && spares_for.is_none() {
+        if ranges.is_empty() && begins.is_empty() && prefetch_for.is_none() {
             return false;
         }
         let all = self.in_flight.iter().fold(demand, |all, earlier| all.plus(earlier.demand));
         // One more is the present, for the transactions that begin.
-        let timestamps = all.timestamps + 1 + if spares_for.is_some() { SPARES } else { 0 };
+        let timestamps = all.timestamps + 1 + if prefetch_for.is_some() { PREFETCH_COUNT } else { 0 };
         let request = TimestampRequest { id, timestamps, ranges: all.ranges };
         self.in_flight.push_back(InFlight {
             request,
             ranges,
             demand,
             begins,
-            spares_for,
+            prefetch_for,
             since: now,
             block: None,
         });
@@ -214,9 +214,10 @@ impl OracleClient {
             }
             begins.append(&mut open.begins);
             if let Some(block) = block.filter(|_| open.request.id.number == number) {
-                let others = Demand { timestamps: open.request.timestamps.saturating_sub(SPARES), ranges: 0 };
-                let spares = Spares { next: others.taken_from(block), left: SPARES };
-                self.stock.replace(open.spares_for.map(|layout| (spares, layout, open.since)));
+                let others =
+                    Demand { timestamps: open.request.timestamps.saturating_sub(PREFETCH_COUNT), ranges: 0 };
+                let prefetched = Prefetched { next: others.taken_from(block), left: PREFETCH_COUNT };
+                self.stock.replace(open.prefetch_for.map(|layout| (prefetched, layout, open.since)));
             }
         }
         let (mut shares, mut taken) = (Vec::with_capacity(demands.len()), Demand::default());
@@ -228,15 +229,20 @@ impl OracleClient {
         Closed { number, shares, begins, present: block.map(|all| taken.taken_from(all).timestamp) }
     }
 
-    /// Notes that the ranges have used the block. Returns the replies to the transactions that begin.
-    pub(super) fn finish(&mut self, closed: Closed) -> impl Iterator<Item = (Token, request::Result<Reply>)> {
+    /// Notes that the ranges have used the block. Returns the responses to the transactions that begin.
+    pub(super) fn finish(
+        &mut self,
+        closed: Closed,
+    ) -> impl Iterator<Item = (Token, request::Result<Response>)> {
         let Closed { begins, present, .. } = closed;
         self.issued = self.issued.max(present.unwrap_or_default());
-        begins.into_iter().map(move |token| (token, present.map(Reply::Begun).ok_or(RequestError::NoLeader)))
+        begins
+            .into_iter()
+            .map(move |token| (token, present.map(Response::Begun).ok_or(RequestError::NoLeader)))
     }
 
-    /// Notes that a range has taken the spares before these.
-    pub(super) fn spares_used(&mut self, rest: Spares) {
+    /// Notes that a range has taken the prefetched timestamps before these.
+    pub(super) fn prefetched_used(&mut self, rest: Prefetched) {
         self.issued = self.issued.max(rest.next.timestamp.previous());
         self.stock.used(rest);
     }

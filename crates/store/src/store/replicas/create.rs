@@ -76,7 +76,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return Ok(());
         }
         // Nothing waits for this item: whatever the replica promises waits for a write that comes after it.
-        self.outbox.items.push(LogItem::Create(range, replica));
+        self.outbox.log.items.push(LogItem::Create(range, replica));
         self.start_replica(now, RangeState::empty(range, self.settings.supported), replica, None)?;
         if self.membership.has_lost_disk() {
             // The parent still applies what it had committed before the verdict, which may be a split.
@@ -88,7 +88,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Starts the children of the splits that were just applied.
     pub(crate) fn start_split_children(&mut self, now: Now) -> Result<(), StoreFault> {
-        for child in std::mem::take(&mut self.outbox.split_children) {
+        for child in std::mem::take(&mut self.outbox.ranges.split_children) {
             let state = &child.state;
             let (range, Some(replica)) = (state.range(), state.first_replica_on(self.membership.node()))
             else {

@@ -82,6 +82,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if self.links.is_current(header.from.node) {
             let leader = Target { node: header.from.node, disk: header.from.disk };
             self.outbox
+                .network
                 .control_messages
                 .push((leader, ControlMessage::LacksHalf { left: message.range, merge }));
         }

@@ -13,12 +13,12 @@ use crate::store::disk::mirror;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn is_review_due(&self) -> bool {
-        !self.outbox.described.is_empty() || self.replicas.has_unreviewed()
+        !self.outbox.ranges.described.is_empty() || self.replicas.has_unreviewed()
     }
 
     /// Compares the replicas with the news in the directory.
     pub(crate) fn review(&mut self, now: Now) {
-        let described = std::mem::take(&mut self.outbox.described);
+        let described = std::mem::take(&mut self.outbox.ranges.described);
         self.replicas.described(&described);
         // The parent of a range waits for its description.
         for parent in described.into_iter().filter_map(|range| self.replicas.left_of(range)) {
@@ -57,7 +57,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.disk.hurry_flush();
         if planted(Mutant::MarkedBeforeFlush) {
             self.replicas.flush_begun();
-            self.replicas.mark_removed(self.disk.next_batch(), &mut self.outbox.items);
+            self.replicas.mark_removed(self.disk.next_batch(), &mut self.outbox.log.items);
         }
     }
 }

@@ -156,7 +156,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             if planted(Mutant::TornInstall) {
                 return self.outbox.snapshots.push(SnapshotEvent::IntentDurable { range });
             }
-            self.outbox.items.push(LogItem::Intent(range, intent));
+            self.outbox.log.items.push(LogItem::Intent(range, intent));
             self.replicas.intent_written(range, self.disk.next_batch());
         }
     }

@@ -7,11 +7,11 @@ use keys::Timestamp;
 use raft::{RangeId, Target};
 
 use super::admission::Admission;
-use crate::command::request::{self, Reply, Token};
+use crate::command::request::{self, Response, Token};
 use crate::command::transaction::{Message, TxnStep, Vote};
 use crate::replica::Settings;
 
-/// The internal requests in progress. Only steps are remembered, because their replies go back to their senders.
+/// The internal requests in progress. Only steps are remembered, because their responses go back to their senders.
 #[derive(Debug, Default)]
 pub(crate) struct InternalRequests {
     count: u64,
@@ -74,18 +74,18 @@ impl InternalRequests {
         })
     }
 
-    /// Takes the reply to an internal request, and returns the message that its sender gets, if any.
+    /// Takes the response to an internal request, and returns the message that its sender gets, if any.
     pub(super) fn finish(
         &mut self,
         token: Token,
-        reply: request::Result<Reply>,
+        response: request::Result<Response>,
     ) -> Option<(Target, Message)> {
         let open = self.by_token.remove(&token)?;
         self.open.remove(&open);
         self.admission.leave(token);
         let OpenStep { transaction, kind, sender, from, to } = open;
-        let step = match reply {
-            Ok(Reply::TxnStep(step)) => *step,
+        let step = match response {
+            Ok(Response::TxnStep(step)) => *step,
             Err(error) if kind == Kind::Prepare => TxnStep::Vote(Vote::refusing(error)?),
             _ => return None,
         };

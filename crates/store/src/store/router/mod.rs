@@ -23,7 +23,7 @@ use crate::command::request::{
     Attempt, Call, Consistency, Query, Read, Request, RequestError, Requester, Token,
 };
 use crate::mutant::{Mutant, planted};
-use crate::range::GapView;
+use crate::range::SkippingView;
 use crate::range::etcd::Reader;
 use crate::range::{RangeKind, RangeState};
 use crate::replica::{Now, Replica, SHORT_MILLIS};
@@ -32,7 +32,7 @@ use crate::replica::{Now, Replica, SHORT_MILLIS};
 const DELAYED_PER_CALL: usize = 128;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
-    /// Takes a client request. The reply carries the same `token`.
+    /// Takes a client request. The response carries the same `token`.
     pub fn request(&mut self, now: Now, token: Token, request: Request) {
         self.request_by(now, token, Requester::default(), request);
     }
@@ -62,17 +62,17 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     pub(super) fn route_returned(&mut self, now: Now) {
-        for call in std::mem::take(&mut self.outbox.returned) {
+        for call in std::mem::take(&mut self.outbox.router.returned) {
             self.route(now, call);
         }
     }
 
-    /// Returns a reader of this node's copy of the etcd keyspace, which any thread can use. After the reply to a
+    /// Returns a reader of this node's copy of the etcd keyspace, which any thread can use. After the response to a
     /// [`Request::CatchUp`], it is linearizable for the reads that arrived before that request.
     ///
     /// # Errors
     /// The node has no complete copy at the moment.
-    pub fn etcd_reader(&self) -> Result<Reader<GapView<E::View>>, RequestError> {
+    pub fn etcd_reader(&self) -> Result<Reader<SkippingView<E::View>>, RequestError> {
         self.check_serving()?;
         let first = self.replicas.first().filter(|_| self.fault.is_none());
         first.ok_or(RequestError::NoLeader)?.etcd_reader(self.disk.engine())

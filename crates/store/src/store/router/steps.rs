@@ -1,4 +1,5 @@
-//! Carries [internal requests](super::internal) between ranges, on this node or to another one, and their replies back.
+//! Carries [internal requests](super::internal) between ranges, on this node or to another one, and their responses
+//! back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,24 +20,24 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     pub(crate) fn run_internal_requests(&mut self, now: Now) {
         let mut seen = 0;
         loop {
-            self.take_replies(now, seen);
-            seen = self.outbox.replies.len();
-            for key in std::mem::take(&mut self.outbox.splits) {
+            self.take_responses(now, seen);
+            seen = self.outbox.clients.responses.len();
+            for key in std::mem::take(&mut self.outbox.router.splits) {
                 self.send_internal(Request::Split { key });
             }
-            if self.outbox.returned.is_empty() && self.outbox.steps.is_empty() {
+            if self.outbox.router.returned.is_empty() && self.outbox.router.steps.is_empty() {
                 return;
             }
-            for message in std::mem::take(&mut self.outbox.steps) {
+            for message in std::mem::take(&mut self.outbox.router.steps) {
                 self.send_step(now, self.leader_at(&message.to), message);
             }
             self.route_returned(now);
         }
     }
 
-    /// Makes a request whose reply nobody waits for.
+    /// Makes a request whose response nobody waits for.
     pub(crate) fn send_internal(&mut self, request: Request) {
-        self.outbox.returned.push(Call::new(self.internal.token(), request));
+        self.outbox.router.returned.push(Call::new(self.internal.token(), request));
     }
 
     /// Returns the leader for a key, or else this node, where a step waits a moment for a leader.
@@ -57,7 +58,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         if to == self.peers.me() {
             self.take_step(now, to, Box::new(message));
         } else {
-            self.outbox.control_messages.push((to, ControlMessage::Transaction(Box::new(message))));
+            self.outbox.network.control_messages.push((to, ControlMessage::Transaction(Box::new(message))));
         }
     }
 
@@ -82,29 +83,30 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         };
         if let Some(token) = self.internal.admit(sender, range, &message, &self.settings) {
-            self.outbox.returned.push(Call::new(token, Request::TxnStep(message)));
+            self.outbox.router.returned.push(Call::new(token, Request::TxnStep(message)));
         }
     }
 
-    /// Acts on the replies from the index `first` on, and removes those that are not for clients.
-    fn take_replies(&mut self, now: Now, mut first: usize) {
-        while first < self.outbox.replies.len() {
-            let replies = &mut self.outbox.replies;
-            let own: Vec<_> = replies.extract_if(first.., |(token, _)| *token >= Token::FIRST_OWN).collect();
+    /// Acts on the responses from the index `first` on, and removes those that are not for clients.
+    fn take_responses(&mut self, now: Now, mut first: usize) {
+        while first < self.outbox.clients.responses.len() {
+            let responses = &mut self.outbox.clients.responses;
+            let own: Vec<_> =
+                responses.extract_if(first.., |(token, _)| *token >= Token::FIRST_OWN).collect();
             let mut refused = BTreeMap::<RangeId, BTreeSet<Token>>::new();
-            for (token, reply) in &replies[first..] {
-                if let Some(range) = self.admission.leave(*token).filter(|_| reply.is_err()) {
+            for (token, response) in &responses[first..] {
+                if let Some(range) = self.admission.leave(*token).filter(|_| response.is_err()) {
                     refused.entry(range).or_default().insert(*token);
                 }
             }
-            first = replies.len();
+            first = responses.len();
             for (range, tokens) in refused {
                 self.with(now, range, |replica, _, out| {
                     replica.abort_refused(|token| tokens.contains(&token), out)
                 });
             }
-            for (token, reply) in own {
-                if let Some((sender, message)) = self.internal.finish(token, reply) {
+            for (token, response) in own {
+                if let Some((sender, message)) = self.internal.finish(token, response) {
                     self.send_step(now, sender, message);
                 }
             }

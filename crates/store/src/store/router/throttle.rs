@@ -13,9 +13,9 @@ use crate::replica::Settings;
 /// The delay of a write just before writes are refused.
 const LONGEST_DELAY: Duration = Duration::from_millis(800);
 /// A write waits for flushes and syncs for at most this many election timeouts.
-const PATIENCE: u32 = 3;
+const TIMEOUT_ELECTIONS: u32 = 3;
 /// The same for a single sync. By then a leader with a hung disk has stepped down, and redirects the write.
-const SYNC_PATIENCE: u32 = 2;
+const SYNC_TIMEOUT_ELECTIONS: u32 = 2;
 /// However long the backlog of the log is, one part in so many of the usual writes passes per sync.
 const LEAST_PART: usize = 8;
 /// When a refused client may try again, in milliseconds.
@@ -56,7 +56,8 @@ impl Throttle {
     pub(super) fn pass(&mut self, now: Time, call: &Call, settings: &Settings) {
         self.passed_bytes += call.request.size();
         if self.passed_bytes >= settings.sync_bytes && !planted(Mutant::WritesOutrunLog) {
-            self.awaits_sync_until.get_or_insert(now + settings.raft.election_timeout * SYNC_PATIENCE);
+            self.awaits_sync_until
+                .get_or_insert(now + settings.raft.election_timeout * SYNC_TIMEOUT_ELECTIONS);
         }
     }
 
@@ -121,7 +122,7 @@ impl Throttle {
     /// Returns when the next write goes on, or is refused.
     pub(crate) fn due(&self, settings: &Settings) -> Option<Time> {
         let &(due, _) = self.delayed.front()?;
-        let last = due + settings.raft.election_timeout * PATIENCE;
+        let last = due + settings.raft.election_timeout * TIMEOUT_ELECTIONS;
         if self.are_flushes_behind {
             return (!planted(Mutant::WaitsForFlushesForever)).then_some(last);
         }

@@ -12,7 +12,7 @@ use crate::snapshot::pace::Load;
 use crate::store::Store;
 
 /// An unquiesced range that has found a leader is waited for at most this many election timeouts.
-const PATIENCE: u32 = 5;
+const TIMEOUT_ELECTIONS: u32 = 5;
 
 impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes the steps of sweeps that are due.
@@ -68,9 +68,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Unquiesces the next ranges. Before its boot is accepted, this node could not take part in their elections.
     pub(super) fn unquiesce_some(&mut self, now: Now) {
         if self.membership.is_accepted() {
-            let patience = PATIENCE * self.settings.raft.election_timeout;
+            let timeout = TIMEOUT_ELECTIONS * self.settings.raft.election_timeout;
             self.unquiesce_next(now, Cause::Leaderless, |replica, since| {
-                replica.leader().is_some() && now.time.since(since) > patience
+                replica.leader().is_some() && now.time.since(since) > timeout
             });
             self.unquiesce_next(now, Cause::MemberReturned, |_, _| false);
         }
@@ -101,12 +101,12 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 
     /// Reads as much of the log for followers that are behind as the pace allows, and everything that has become urgent.
     pub(crate) fn read_for_followers(&mut self, now: Now) {
-        let mut reads = std::mem::take(&mut self.outbox.patient_reads);
+        let mut reads = std::mem::take(&mut self.outbox.scheduler.catch_up_reads);
         let room = self.catch_up.room();
         for (range, read) in reads.split_off(room.min(reads.len())) {
             self.read_log(now, range, read);
         }
-        if !self.catch_up.update(now.time, reads, self.outbox.applied_bytes) {
+        if !self.catch_up.update(now.time, reads, self.outbox.applied.bytes) {
             return;
         }
         while let Some((range, read, is_owed)) = self.catch_up.next() {

@@ -69,6 +69,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
                 accepts: system.accepted_boot(node),
             };
             self.outbox
+                .network
                 .control_messages
                 .push((Target { node, disk: member.disk }, ControlMessage::Alive(alive)));
         }

@@ -19,7 +19,7 @@ use crate::replica::{Settings, SweepPriority};
 pub(crate) struct Scheduler {
     /// The ranges that may have work to do.
     dirty: BTreeSet<RangeId>,
-    /// The user range to serve first. They take turns, because the size of the replies in an output is limited.
+    /// The user range to serve first. They take turns, because the size of the responses in an output is limited.
     turn: RangeId,
     deadlines: Deadlines,
     round_due: Time,
@@ -66,7 +66,7 @@ impl Scheduler {
         Runnable { ranges: self.dirty.split_off(&FIRST_USER_RANGE), turn: self.turn }
     }
 
-    /// Lets the next step begin after the `last` range that had room for its replies.
+    /// Lets the next step begin after the `last` range that had room for its responses.
     pub(crate) fn pass_turn(&mut self, last: RangeId) {
         self.turn = RangeId(last.0.saturating_add(1));
     }

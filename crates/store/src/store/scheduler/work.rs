@@ -49,7 +49,7 @@ pub(crate) struct Done {
     pub(crate) range: RangeId,
     /// Whether the replica has nothing left to do.
     pub(crate) is_idle: Result<bool, StoreFault>,
-    /// Whether there was room for its replies when it began.
+    /// Whether there was room for its responses when it began.
     pub(crate) had_room: bool,
     /// Whether it has applied a split or a step of a merge.
     pub(crate) was_reshaped: bool,
@@ -98,7 +98,7 @@ impl<L: LogReader, E: Engine> Work<'_, L, E> {
     }
 
     /// Divides what is left into at most `parts`, which `run` may pass to different threads. It should begin with the
-    /// first one, whose replies have waited longest. What it leaves undone is done afterwards.
+    /// first one, whose responses have waited longest. What it leaves undone is done afterwards.
     pub fn divide(&mut self, parts: usize, run: impl FnOnce(&mut [Work<'_, L, E>])) {
         let size = self.tasks.len().div_ceil(parts.max(1)).max(1);
         let chunks = std::mem::take(&mut self.tasks).chunks_mut(size);
@@ -119,7 +119,7 @@ impl Duty {
         out: &mut Outbox,
     ) -> Done {
         let (range, epoch) = (replica.state().range(), replica.state().descriptor().epoch);
-        let had_room = out.reply_bytes.has_room(context.settings);
+        let had_room = out.clients.response_bytes.has_room(context.settings);
         let is_idle = match self {
             Duty::UseBlock(last, block) => replica.answered(context, last, block, out).map(|()| false),
             Duty::Serve => replica.serve(context, out),

@@ -236,16 +236,16 @@ impl Stream {
     pub(super) fn poll(
         &mut self,
         now: Time,
-        room: usize,
+        memory_budget: usize,
         shared: &mut Shared,
     ) -> Option<Result<Response, WatchError>> {
         self.needed = 0;
-        while self.needed <= room {
+        while self.needed <= memory_budget {
             if let Some(failure) = &self.failure {
                 return Some(Err(failure.clone()));
             }
             let response = if let Some(holder) = self.holder {
-                self.due.take(&holder).map(|id| self.take_turn(now, id, room, shared))?
+                self.due.take(&holder).map(|id| self.take_turn(now, id, memory_budget, shared))?
             } else if let Some(answer) = self.answers.pop_front() {
                 Some(answer)
             } else if let Some(progress) = self.progress.take_if(|progress| progress.behind.is_empty()) {
@@ -254,7 +254,7 @@ impl Stream {
                 let after = (std::ops::Bound::Excluded(self.turn), std::ops::Bound::Unbounded);
                 self.turn = *self.due.range(after).next().or(self.due.first())?;
                 self.due.remove(&self.turn);
-                self.take_turn(now, self.turn, room, shared)
+                self.take_turn(now, self.turn, memory_budget, shared)
             };
             if let Some(response) = response {
                 return Some(Ok(response));
@@ -264,7 +264,13 @@ impl Stream {
     }
 
     /// Lets a watch take one step. It is due again unless it has to wait.
-    fn take_turn(&mut self, now: Time, id: i64, room: usize, shared: &mut Shared) -> Option<Response> {
+    fn take_turn(
+        &mut self,
+        now: Time,
+        id: i64,
+        memory_budget: usize,
+        shared: &mut Shared,
+    ) -> Option<Response> {
         let watcher = self.watchers.get_mut(&id)?;
         let limit =
             self.progress.as_ref().filter(|progress| progress.is_limit).map(|progress| progress.revision);
@@ -286,7 +292,7 @@ impl Stream {
         if limit.is_some_and(|limit| limit <= watcher.covered) {
             return None;
         }
-        self.read(now, id, limit, room, shared).err().and_then(|error| self.end(id, error, shared))
+        self.read(now, id, limit, memory_budget, shared).err().and_then(|error| self.end(id, error, shared))
     }
 
     /// Passes the next response of the native watch to a watch, if there is one.
@@ -295,7 +301,7 @@ impl Stream {
         now: Time,
         id: i64,
         limit: Option<Revision>,
-        room: usize,
+        memory_budget: usize,
         shared: &mut Shared,
     ) -> Result<(), WatchError> {
         let Some(watcher) = self.watchers.get_mut(&id) else { return Ok(()) };
@@ -311,7 +317,7 @@ impl Stream {
         }
         // A holder only completes its revision, so that the others get their turn.
         let until = watcher.holds().or(limit).map_or(Timestamp::MAX, |until| EventId::end_of(until).packed());
-        let left = room.saturating_sub(size);
+        let left = memory_budget.saturating_sub(size);
         let Some(response) = shared.watches.poll_until(now, watcher.inner, left, until) else {
             let next = shared.watches.next_bytes_until(watcher.inner, until);
             if next > 0 {

@@ -11,7 +11,7 @@ use super::stream::{Shared, Stream};
 use super::{Demand, Request, Response, Settings, StreamId};
 use crate::command::etcd::{EventId, KeyRange, Revisions};
 use crate::command::request::{
-    self, Changes, ChangesPage, Consistency, Limits, Query, Read, Reply, RequestError, Token, Versioned,
+    self, Changes, ChangesPage, Consistency, Limits, Query, Read, RequestError, Token, Versioned,
 };
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeError;
@@ -31,16 +31,17 @@ pub struct HistoryRead {
 }
 
 impl HistoryRead {
-    /// Returns the reply for [`Streams::answered`]. The reader must be from after this read was handed out.
+    /// Returns the response for [`Streams::answered`]. The reader must be from after this read was handed out.
     ///
     /// # Errors
     /// The history is gone, or the replica must stop.
-    pub fn answer<V: View>(&self, reader: &Reader<V>) -> Result<Reply, RangeError> {
+    pub fn answer<V: View>(&self, reader: &Reader<V>) -> Result<request::Response, RangeError> {
         let (timestamp, limits) = (self.until, &self.limits);
         let found = |value: Bytes| Some(Versioned { value, version: timestamp, ttl: None });
         match &self.changes {
-            Some(changes) => changes_page(reader, changes, timestamp, limits).map(Reply::Changes),
-            None => event_at(reader, timestamp).map(|value| Reply::Value { timestamp, found: found(value) }),
+            Some(changes) => changes_page(reader, changes, timestamp, limits).map(request::Response::Changes),
+            None => event_at(reader, timestamp)
+                .map(|value| request::Response::Value { timestamp, found: found(value) }),
         }
     }
 }
@@ -136,15 +137,15 @@ impl Streams {
         self.poll_within(now, id, usize::MAX)
     }
 
-    /// Like [`Streams::poll_response`], for a response of about `room` bytes at most. If the stream
+    /// Like [`Streams::poll_response`], for a response of about `memory_budget` bytes at most. If the stream
     /// [needs](Streams::demand) more, the reader polls again once it has that much.
     pub fn poll_within(
         &mut self,
         now: Time,
         id: StreamId,
-        room: usize,
+        memory_budget: usize,
     ) -> Option<Result<Response, WatchError>> {
-        self.by_id.get_mut(&id)?.poll(now, room, &mut self.shared)
+        self.by_id.get_mut(&id)?.poll(now, memory_budget, &mut self.shared)
     }
 
     /// Returns the memory that a stream needs after its last poll.
@@ -184,12 +185,12 @@ impl Streams {
         reads
     }
 
-    /// Takes the reply to a read, or the reason why the store has handed out no reader.
-    pub fn answered(&mut self, now: Time, token: Token, reply: request::Result<Reply>) {
-        if reply == Err(RequestError::Removed) {
+    /// Takes the response to a read, or the reason why the store has handed out no reader.
+    pub fn answered(&mut self, now: Time, token: Token, response: request::Result<request::Response>) {
+        if response == Err(RequestError::Removed) {
             self.fail(|_| true, &RequestError::Removed);
         }
-        self.shared.watches.answered(now, token, reply);
+        self.shared.watches.answered(now, token, response);
     }
 
     /// Returns when [`Streams::poll_reads`] has something to do, which may be in the past.
@@ -219,8 +220,9 @@ impl Streams {
         token: Token,
         request: request::Request,
     ) -> Option<(Option<Changes>, Timestamp)> {
-        let nothing_after = |closed| Reply::Changes(ChangesPage { closed, ..ChangesPage::default() });
-        let (token, reply) = match request {
+        let nothing_after =
+            |closed| request::Response::Changes(ChangesPage { closed, ..ChangesPage::default() });
+        let (token, response) = match request {
             request::Request::Read(Read { query, consistency }) => match (query, consistency) {
                 (Query::Changes(changes), Consistency::Snapshot(until)) if until <= changes.after => {
                     (token, nothing_after(changes.after))
@@ -234,11 +236,11 @@ impl Streams {
                     .poll
                     .replace((token, changes))
                     .map(|(token, old)| (token, nothing_after(old.after)))?,
-                _ => (token, Reply::Done),
+                _ => (token, request::Response::Done),
             },
-            _ => (token, Reply::Begun(self.present())),
+            _ => (token, request::Response::Begun(self.present())),
         };
-        self.shared.watches.answered(now, token, Ok(reply));
+        self.shared.watches.answered(now, token, Ok(response));
         None
     }
 

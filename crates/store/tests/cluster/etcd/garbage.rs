@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use store::command::etcd::{Error, KeyRange};
-use store::command::request::{Reply, Request};
+use store::command::request::{Request, Response};
 
 use super::{all_at, cluster, cluster_with, put};
 use crate::cluster::world::World;
@@ -16,7 +16,7 @@ fn a_hold_keeps_its_revision_and_the_changes_after_it() {
     let timestamp = written(world.done(cluster::put("native", "v")));
     let last = ["1", "2", "3"].map(|value| world.run(put("k", value)))[2];
     let hold = Request::Hold { timestamp, duration: Duration::from_secs(60) };
-    let Reply::Hold { id } = world.done(hold) else { panic!("no id") };
+    let Response::Hold { id } = world.done(hold) else { panic!("no id") };
     let value_then = |world: &World| {
         world.reader().chunk(&KeyRange::all(), held, false, (10, 1_000)).map(|(kvs, _)| kvs[0].value.clone())
     };

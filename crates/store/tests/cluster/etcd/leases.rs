@@ -11,7 +11,7 @@ use crate::cluster::world::World;
 
 fn run_as(world: &mut World, name: &str, confined: bool, command: Command) -> Result<Response, Error> {
     let by = Requester { owner: Some(Owner::named(name)), confined };
-    let token = Token(1_000_000 + world.replies.len() as u64);
+    let token = Token(1_000_000 + world.responses.len() as u64);
     world.call(world.leader().unwrap(), |store, now| store.request_by(now, token, by, request(command)));
     outcome(world.wait_for(token))
 }

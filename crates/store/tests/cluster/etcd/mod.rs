@@ -1,10 +1,10 @@
 //! What the simulator's clients of the etcd keyspace do not do, or cannot time. An election timeout is 200 ms here.
 
-mod gaps;
 mod garbage;
 mod imports;
 mod leases;
 mod reads;
+mod tombstones;
 mod watches;
 
 use std::time::Duration;
@@ -13,9 +13,9 @@ use storage::memory::MemoryView;
 use store::command::etcd::{
     Answer, Command, Delete, Error, KeyRange, KeyValue, Operation, Put, Range, Response, Revision,
 };
-use store::command::request::{self, Reply, Request, RequestError};
+use store::command::request::{self, Request, RequestError};
 use store::mutant::Mutant;
-use store::range::GapView;
+use store::range::SkippingView;
 use store::range::etcd::Reader;
 use store::replica::Settings;
 use store::types::ClusterVersion;
@@ -42,10 +42,10 @@ fn request(command: Command) -> Request {
     Request::Etcd(Box::new(command))
 }
 
-fn outcome(reply: request::Result<Reply>) -> Result<Response, Error> {
-    match reply {
-        Ok(Reply::Etcd(outcome)) => *outcome,
-        reply => panic!("{reply:?}"),
+fn outcome(response: request::Result<request::Response>) -> Result<Response, Error> {
+    match response {
+        Ok(request::Response::Etcd(outcome)) => *outcome,
+        response => panic!("{response:?}"),
     }
 }
 
@@ -85,7 +85,7 @@ impl World {
     }
 
     /// Returns a reader of the leader's copy.
-    fn reader(&self) -> Reader<GapView<MemoryView>> {
+    fn reader(&self) -> Reader<SkippingView<MemoryView>> {
         self.nodes[self.leader().unwrap()].store.as_ref().unwrap().etcd_reader().unwrap()
     }
 

@@ -131,8 +131,10 @@ fn reads_do_not_rely_on_the_lease_of_the_leader() {
 
 #[test]
 fn commands_that_change_nothing_do_not_rely_on_the_lease_of_the_leader() {
-    catches(Mutant::EtcdReplyByLease, || {
+    catches(Mutant::EtcdResponseByLease, || {
         assert_no_answer_from_a_minority(request(delete(only("none"))), false)
     });
-    catches(Mutant::EtcdReplyByLease, || assert_no_answer_from_a_minority(request(Command::Leases), false));
+    catches(Mutant::EtcdResponseByLease, || {
+        assert_no_answer_from_a_minority(request(Command::Leases), false)
+    });
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use store::command::etcd::{Command, Error, Operation, OperationResult, TxnResult};
-use store::command::request::{Reply, Request, RequestError};
+use store::command::request::{Request, RequestError, Response};
 use store::range::etcd::Failure;
 
 use super::Event;
@@ -55,18 +55,18 @@ impl World {
         }
         let pause = self.idle_until.saturating_sub(self.now) + self.rng.client.below(self.plan.election / 4);
         self.etcd_after(pause, Event::Send);
-        let (from, patience) = (self.monitor.etcd.effects.len(), 3 * self.plan.election);
+        let (from, timeout) = (self.monitor.etcd.effects.len(), 3 * self.plan.election);
         // Several at once meet in the overlay of the leader.
         for _ in 0..self.rng.client.pick(&[1, 1, 2, 5]) {
             let command = self.draw_etcd().command();
-            let token = self.send_once(Request::Etcd(Box::new(command.clone())), patience);
+            let token = self.send_once(Request::Etcd(Box::new(command.clone())), timeout);
             let sent = Sent { command, at: self.now, from, told: None };
-            self.etcd.clients.pending.insert(token, Pending::Command(sent, self.now + patience));
+            self.etcd.clients.pending.insert(token, Pending::Command(sent, self.now + timeout));
             self.operations += 1;
         }
         self.operations += 2;
         let [host, other] = [(); 2].map(|()| self.rng.client.index(self.hosts.len()));
-        let token = self.send_once_to(host, Request::CatchUp, patience);
+        let token = self.send_once_to(host, Request::CatchUp, timeout);
         let process = self.hosts[host].process;
         self.etcd.clients.pending.insert(token, Pending::Read { host, process, from });
         self.read_etcd(other, 0)
@@ -76,7 +76,7 @@ impl World {
     pub(in crate::nodes) fn etcd_answered(
         &mut self,
         token: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<bool, Violation> {
         match self.etcd.clients.pending.remove(&token) {
             None => return Ok(false),
@@ -95,13 +95,13 @@ impl World {
         &mut self,
         sent: Sent,
         lost_at: u64,
-        answer: &Result<Reply, RequestError>,
+        answer: &Result<Response, RequestError>,
     ) -> Result<(), Violation> {
         let may_be_too_large =
             self.plan.settings.limits.entry_bytes < SMALL_ENTRY && matches!(sent.command, Command::Txn(_));
         let clients = &mut self.etcd.clients;
         match answer {
-            Ok(Reply::Etcd(outcome)) => match **outcome {
+            Ok(Response::Etcd(outcome)) => match **outcome {
                 Err(Error::TooLarge { .. } | Error::ResponseTooLarge { .. }) if may_be_too_large => {}
                 _ => {
                     let told = Some((self.monitor.etcd.effects.len(), (**outcome).clone()));

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 
 use storage::engine::{Cursor, Engine, View};
 use storage::key::etcd::tables_span;
-use store::command::request::{self, Reply, Token};
+use store::command::request::{self, Response, Token};
 
 use super::event;
 use super::world::World;
@@ -52,7 +52,7 @@ pub enum Event {
     /// The timer of a host's streams fires.
     Tick { host: usize },
     /// Another thread has read the history for those streams.
-    Answered { host: usize, process: u64, token: Token, answer: Box<request::Result<Reply>> },
+    Answered { host: usize, process: u64, token: Token, answer: Box<request::Result<Response>> },
 }
 
 impl World {

@@ -2,7 +2,7 @@
 
 use raft::Time;
 use store::command::etcd::Revisions;
-use store::command::request::{self, Reply, Token};
+use store::command::request::{self, Response, Token};
 use store::range::RangeError;
 use store::watch::etcd::Streams;
 
@@ -58,7 +58,7 @@ impl World {
         host: usize,
         process: u64,
         token: Token,
-        answer: request::Result<Reply>,
+        answer: request::Result<Response>,
     ) -> Result<(), Violation> {
         let now = Time::from_nanos(self.now);
         let Some(Server { streams, .. }) = self.server(host, process) else { return Ok(()) };
@@ -85,7 +85,7 @@ impl World {
         for (token, read) in server.streams.poll_reads(now) {
             let reader = store.etcd_reader().inspect_err(|_| server.was_disturbed = true);
             let answer = match reader.map_err(RangeError::from).and_then(|reader| read.answer(&reader)) {
-                Ok(reply) => Box::new(Ok(reply)),
+                Ok(response) => Box::new(Ok(response)),
                 Err(RangeError::Refused(error)) => Box::new(Err(error)),
                 Err(RangeError::Fatal(error)) => {
                     return Err(Violation::new(

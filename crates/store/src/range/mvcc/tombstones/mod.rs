@@ -1,22 +1,22 @@
-//! Gaps are spans in which all keys are deleted. Deleted keys stay for the whole retention time, and a queue or a lock
-//! leaves one with every use. Without gaps, each scan would pass them all again.
+//! Tombstone spans are spans in which all keys are deleted. Deleted keys stay for the whole retention time, and a queue
+//! or a lock leaves one with every use. Without tombstone spans, each scan would pass them all again.
 //!
 //! ```text
-//!   list    the known gaps: how writes cut them, and which ones are kept
+//!   list    the known tombstone spans: how writes cut them, and which ones are kept
 //!   view    skips them in scans
 //!   runs    finds the longest run of deleted keys that a scan has passed
-//!   survey  reads such a run again in the current state, which yields new gaps
+//!   survey  reads such a run again in the current state, which yields new tombstone spans
 //! ```
 //!
-//! A scan may have an old view, or run on another thread, so a run is only a hint. Gaps are a cache in the memory of one
-//! replica. Their bounds are engine keys, so they also serve the index of the etcd keyspace.
+//! A scan may have an old view, or run on another thread, so a run is only a hint. Tombstone spans are a cache in the
+//! memory of one replica. Their bounds are engine keys, so they also serve the index of the etcd keyspace.
 
 mod list;
 mod runs;
 mod survey;
 mod view;
 
-pub use view::GapView;
+pub use view::SkippingView;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -29,9 +29,9 @@ use self::list::List;
 use self::runs::Run;
 use crate::mutant::{Mutant, planted};
 
-/// The known gaps of a replica, at its applied position.
+/// The known tombstone spans of a replica, at its applied position.
 #[derive(Debug)]
-pub struct Gaps {
+pub struct TombstoneSpans {
     /// Views keep the list of their time.
     list: Arc<List>,
     hint: Arc<Hint>,
@@ -51,28 +51,29 @@ impl Hint {
     }
 }
 
-impl Gaps {
-    /// Begins without any gaps. It will look for them where scans pass at least `least_keys` deleted keys in a row.
+impl TombstoneSpans {
+    /// Begins without any tombstone spans. It will look for them where scans pass at least `least_keys` deleted keys in
+    /// a row.
     #[must_use]
     pub fn new(least_keys: usize) -> Self {
         Self { list: Arc::default(), hint: Arc::new(Hint { least_keys, run: Mutex::default() }) }
     }
 
-    /// Makes a view of the applied state skip these gaps.
-    pub(crate) fn view<V: View>(&self, view: V) -> GapView<V> {
-        GapView { view, list: Arc::clone(&self.list), hint: Arc::clone(&self.hint), delays_store: true }
+    /// Makes a view of the applied state skip these tombstone spans.
+    pub(crate) fn view<V: View>(&self, view: V) -> SkippingView<V> {
+        SkippingView { view, list: Arc::clone(&self.list), hint: Arc::clone(&self.hint), delays_store: true }
     }
 
     /// The same for a view that is read on another thread.
-    pub(crate) fn lend<V: View>(&self, view: V) -> GapView<V> {
-        GapView { delays_store: false, ..self.view(view) }
+    pub(crate) fn lend<V: View>(&self, view: V) -> SkippingView<V> {
+        SkippingView { delays_store: false, ..self.view(view) }
     }
 
-    /// Takes the keys that a batch writes out of the gaps. Removals of garbage change no gap.
+    /// Takes the keys that a batch writes out of the tombstone spans. Removals of garbage change no tombstone span.
     pub(crate) fn applied(&mut self, batch: &Batch) {
-        for change in batch.changes.iter().filter(|_| !planted(Mutant::GapHidesWrite)) {
+        for change in batch.changes.iter().filter(|_| !planted(Mutant::TombstoneSpanHidesWrite)) {
             if let Change::Put { key, .. } = change
-                && let Some(index) = list::containing(self.list.gaps(), key)
+                && let Some(index) = list::containing(self.list.spans(), key)
             {
                 Arc::make_mut(&mut self.list).cut(index, filter_prefix(key));
             }

@@ -1,4 +1,4 @@
-//! Skips gaps in scans.
+//! Skips tombstone spans in scans.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use keys::Timestamp;
 use storage::engine::{Cursor, EngineError, Span, View};
 
 use super::Hint;
-use super::list::{Gap, List, containing, overlapping};
+use super::list::{List, TombstoneSpan, containing, overlapping};
 use super::runs::Runs;
 use crate::mutant::{Mutant, planted};
 
-/// A view whose [scans](View::cursor_at) skip the gaps that were known at its time, and look for more.
+/// A view whose [scans](View::cursor_at) skip the tombstone spans that were known at its time, and look for more.
 #[derive(Clone, Debug)]
-pub struct GapView<V> {
+pub struct SkippingView<V> {
     pub(super) view: V,
     pub(super) list: Arc<List>,
     pub(super) hint: Arc<Hint>,
@@ -21,8 +21,8 @@ pub struct GapView<V> {
     pub(super) delays_store: bool,
 }
 
-impl<V: View> View for GapView<V> {
-    type Cursor<'a> = GapCursor<'a, V::Cursor<'a>>;
+impl<V: View> View for SkippingView<V> {
+    type Cursor<'a> = SkippingCursor<'a, V::Cursor<'a>>;
 
     fn in_passing(self) -> Self {
         Self { view: self.view.in_passing(), ..self }
@@ -41,40 +41,42 @@ impl<V: View> View for GapView<V> {
     }
 
     fn cursor(&self, span: &Span) -> Self::Cursor<'_> {
-        GapCursor { cursor: self.view.cursor(span), scan: None }
+        SkippingCursor { cursor: self.view.cursor(span), scan: None }
     }
 
     fn cursor_at(&self, span: &Span, at: Timestamp) -> Self::Cursor<'_> {
-        let gaps = overlapping(self.list.gaps(), span);
+        let tombstone_spans = overlapping(self.list.spans(), span);
         let runs = Runs::new(&self.hint, span, self.delays_store);
-        GapCursor { cursor: self.view.cursor(span), scan: Some(Scan { gaps, at, runs }) }
+        SkippingCursor { cursor: self.view.cursor(span), scan: Some(Scan { tombstone_spans, at, runs }) }
     }
 }
 
 /// A position in a [`GapView`].
-pub struct GapCursor<'a, C> {
+pub struct SkippingCursor<'a, C> {
     cursor: C,
     /// `None` if this is no scan.
     scan: Option<Scan<'a>>,
 }
 
 struct Scan<'a> {
-    gaps: &'a [Gap],
+    tombstone_spans: &'a [TombstoneSpan],
     at: Timestamp,
     runs: Runs<'a>,
 }
 
 impl<'a> Scan<'a> {
-    fn may_skip(&self, gap: &Gap) -> bool {
-        gap.deleted <= self.at || planted(Mutant::GapHidesOlderValue)
+    fn may_skip(&self, tombstone_span: &TombstoneSpan) -> bool {
+        tombstone_span.deleted <= self.at || planted(Mutant::TombstoneSpanHidesOlderValue)
     }
 
-    /// Skips the gaps that follow each other from `key` on, if there are any, and returns their end.
+    /// Skips the tombstone spans that follow each other from `key` on, if there are any, and returns their end.
     fn skip_from(&mut self, key: &[u8]) -> Option<&'a [u8]> {
-        let mut gaps = self.gaps[containing(self.gaps, key)?..].iter().take_while(|gap| self.may_skip(gap));
-        let Gap { start, end, .. } = gaps.next()?;
+        let mut tombstone_spans = self.tombstone_spans[containing(self.tombstone_spans, key)?..]
+            .iter()
+            .take_while(|tombstone_span| self.may_skip(tombstone_span));
+        let TombstoneSpan { start, end, .. } = tombstone_spans.next()?;
         let mut end = end;
-        while let Some(next) = gaps.next().filter(|next| next.start == *end) {
+        while let Some(next) = tombstone_spans.next().filter(|next| next.start == *end) {
             end = &next.end;
         }
         self.runs.skip(start, end);
@@ -83,11 +85,14 @@ impl<'a> Scan<'a> {
 
     /// The same for those right before `key`. Returns their start.
     fn skip_before(&mut self, key: &[u8]) -> Option<&'a [u8]> {
-        let below = &self.gaps[..self.gaps.partition_point(|gap| *gap.start < *key)];
-        let mut gaps = below.iter().rev().take_while(|gap| self.may_skip(gap));
-        let Gap { start, end, .. } = gaps.next().filter(|gap| *key <= *gap.end)?;
+        let below = &self.tombstone_spans
+            [..self.tombstone_spans.partition_point(|tombstone_span| *tombstone_span.start < *key)];
+        let mut tombstone_spans =
+            below.iter().rev().take_while(|tombstone_span| self.may_skip(tombstone_span));
+        let TombstoneSpan { start, end, .. } =
+            tombstone_spans.next().filter(|tombstone_span| *key <= *tombstone_span.end)?;
         let mut start = start;
-        while let Some(next) = gaps.next().filter(|next| next.end == *start) {
+        while let Some(next) = tombstone_spans.next().filter(|next| next.end == *start) {
             start = &next.start;
         }
         self.runs.skip(start, end);
@@ -95,17 +100,17 @@ impl<'a> Scan<'a> {
     }
 }
 
-impl<'a, C: Cursor> GapCursor<'a, C> {
-    /// Seeks until the cursor is outside the gaps.
-    fn leave_gaps(
+impl<'a, C: Cursor> SkippingCursor<'a, C> {
+    /// Seeks until the cursor is outside the tombstone spans.
+    fn leave_tombstone_spans(
         &mut self,
         skip: impl Fn(&mut Scan<'a>, &[u8]) -> Option<&'a [u8]>,
         seek: impl Fn(&mut C, &[u8]) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
         while let Some((scan, (key, stored))) = self.scan.as_mut().zip(self.cursor.entry()) {
             let Some(bound) = skip(scan, key) else {
-                // A gap that is too new for this scan needs no survey either.
-                if containing(scan.gaps, key).is_none() {
+                // A tombstone span that is too new for this scan needs no survey either.
+                if containing(scan.tombstone_spans, key).is_none() {
                     scan.runs.pass(key, stored);
                 }
                 break;
@@ -115,7 +120,8 @@ impl<'a, C: Cursor> GapCursor<'a, C> {
         Ok(())
     }
 
-    /// Avoids even the first seek into a gap. If its keys were swept, the engine would pass its own tombstones for them.
+    /// Avoids even the first seek into a tombstone span. If its keys were swept, the engine would pass its own
+    /// tombstones for them.
     fn seek_with(
         &mut self,
         key: &[u8],
@@ -127,11 +133,11 @@ impl<'a, C: Cursor> GapCursor<'a, C> {
             skip(scan, key)
         });
         seek(&mut self.cursor, bound.unwrap_or(key))?;
-        self.leave_gaps(skip, seek)
+        self.leave_tombstone_spans(skip, seek)
     }
 }
 
-impl<C: Cursor> Cursor for GapCursor<'_, C> {
+impl<C: Cursor> Cursor for SkippingCursor<'_, C> {
     fn seek(&mut self, key: &[u8]) -> Result<(), EngineError> {
         self.seek_with(key, Scan::skip_from, C::seek)
     }
@@ -142,12 +148,12 @@ impl<C: Cursor> Cursor for GapCursor<'_, C> {
 
     fn next(&mut self) -> Result<(), EngineError> {
         self.cursor.next()?;
-        self.leave_gaps(Scan::skip_from, C::seek)
+        self.leave_tombstone_spans(Scan::skip_from, C::seek)
     }
 
     fn prev(&mut self) -> Result<(), EngineError> {
         self.cursor.prev()?;
-        self.leave_gaps(Scan::skip_before, C::seek_before)
+        self.leave_tombstone_spans(Scan::skip_before, C::seek_before)
     }
 
     fn entry(&self) -> Option<(&[u8], &[u8])> {

@@ -1,7 +1,7 @@
-//! Local writes: writes that take a spare timestamp of their node, and so save the trip to the oracle.
+//! Local writes: writes that take a prefetched timestamp of their node, and so save the trip to the oracle.
 //!
-//! A spare is above everything that its node has read, written or closed, so each key stays linearizable. But it may be
-//! below what other nodes have done since it was granted.
+//! A prefetched timestamp is above everything that its node has read, written or closed, so each key stays
+//! linearizable. But it may be below what other nodes have done since it was granted.
 
 use storage::engine::Engine;
 
@@ -14,49 +14,52 @@ use crate::replica::{Context, Outbox, Replica, StoreFault};
 
 /// The timestamps at the end of a block that no job has asked for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Spares {
-    /// Its timestamp is the next spare.
+pub(crate) struct Prefetched {
+    /// Its timestamp is the next prefetched timestamp.
     pub(crate) next: TimestampBlock,
     pub(crate) left: u32,
 }
 
 impl Job {
     /// Returns whether this is a write within the range that does not depend on the present. A snapshot or a barrier
-    /// that it tests may be newer than the spare, and so may a session that the system range here does not know.
+    /// that it tests may be newer than the prefetched timestamp, and so may a session that the system range here does
+    /// not know.
     fn may_be_early(&self, state: &RangeState, system: &RangeState) -> bool {
         let Job::Call(Call { request, voted_in: None, .. }) = self else { return false };
         let Request::Write(write) = request else {
-            return matches!(request, Request::TxnStep(_)) && planted(Mutant::StepTakesSpare);
+            return matches!(request, Request::TxnStep(_)) && planted(Mutant::StepTakesPrefetched);
         };
         let needs_present = |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_));
         let knows_session =
             write.attempt.is_none_or(|attempt| system.sessions().contains_key(&attempt.session));
         !write.conditions.iter().any(|condition| needs_present(&condition.test))
-            && (knows_session || planted(Mutant::SpareMissesSession))
+            && (knows_session || planted(Mutant::PrefetchedMissesSession))
             && state.descriptor().crossed_by(write).is_none()
     }
 }
 
 impl Replica {
-    /// Does the queued jobs that may take spares, as far as those last. The range must lie under a local rule.
-    pub(crate) fn use_spares<L, E: Engine>(
+    /// Does the queued jobs that may take prefetched timestamps, as far as those last. The range must lie under a local
+    /// rule.
+    pub(crate) fn use_prefetched<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
-        spares: &mut Spares,
+        prefetched: &mut Prefetched,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
         self.follow_role(context, out);
         let jobs = self.leadership.as_mut().and_then(|leadership| leadership.timestamps.jobs_mut());
         let Some((jobs, system)) = jobs.zip(context.system) else { return Ok(()) };
-        // The last leader may have served reads above older spares.
-        let is_in_office = jobs.first_request.is_some_and(|first| first <= spares.next.id.number);
-        if !is_in_office && !planted(Mutant::SpareBeforeOffice) {
+        // The last leader may have served reads above older prefetched timestamps.
+        let is_in_office = jobs.first_request.is_some_and(|first| first <= prefetched.next.id.number);
+        if !is_in_office && !planted(Mutant::PrefetchedBeforeOffice) {
             return Ok(());
         }
-        for job in jobs.take_queued(spares.left as usize, |job| job.may_be_early(&self.state, system.state()))
+        for job in
+            jobs.take_queued(prefetched.left as usize, |job| job.may_be_early(&self.state, system.state()))
         {
-            let own = spares.next;
-            (spares.next.timestamp, spares.left) = (own.timestamp.next(), spares.left - 1);
+            let own = prefetched.next;
+            (prefetched.next.timestamp, prefetched.left) = (own.timestamp.next(), prefetched.left - 1);
             self.do_job(context, job, own, out)?;
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! Scans that skip gaps find the same as those that do not, and their cost does not grow with the deleted keys.
+//! Scans that skip tombstone spans find the same as those that do not, and their cost does not grow with the deleted
+//! keys.
 
 use bytes::Bytes;
 use keys::Timestamp;
@@ -9,7 +10,7 @@ use storage::memory::MemoryEngine;
 use super::random::Random;
 use crate::command::request::{Limits, Row, Scan};
 use crate::range::read::{Changed, Reader, first_change};
-use crate::range::{Gaps, ReadBudget};
+use crate::range::{ReadBudget, TombstoneSpans};
 
 /// The least number of deleted keys in a run, as by default.
 const RUN: usize = 32;
@@ -17,20 +18,24 @@ const JOBS: u64 = 4_000;
 
 struct Replica {
     engine: MemoryEngine,
-    gaps: Gaps,
+    tombstone_spans: TombstoneSpans,
     now: Timestamp,
 }
 
 impl Replica {
     fn new(least_keys: usize) -> Self {
-        Self { engine: MemoryEngine::default(), gaps: Gaps::new(least_keys), now: Timestamp(1) }
+        Self {
+            engine: MemoryEngine::default(),
+            tombstone_spans: TombstoneSpans::new(least_keys),
+            now: Timestamp(1),
+        }
     }
 
     fn write(&mut self, key: &[u8], value: Option<&[u8]>) {
         self.now = self.now.next();
         let mut batch = Batch::default();
         batch.put(version(key, self.now), encode_value(value));
-        self.gaps.applied(&batch);
+        self.tombstone_spans.applied(&batch);
         self.engine.write(batch).unwrap();
     }
 
@@ -55,14 +60,14 @@ impl Replica {
     }
 
     fn survey(&mut self) {
-        while self.gaps.is_survey_due() {
-            self.gaps.survey(&self.engine, 1_000).unwrap();
+        while self.tombstone_spans.is_survey_due() {
+            self.tombstone_spans.survey(&self.engine, 1_000).unwrap();
         }
     }
 
     /// Returns the keys that a scan finds, and how many it has examined.
     fn scan(&mut self, scan: &Scan, at: Timestamp) -> (Vec<Bytes>, usize) {
-        let (rows, examined) = rows(&self.gaps.view(self.engine.view()), scan, at);
+        let (rows, examined) = rows(&self.tombstone_spans.view(self.engine.view()), scan, at);
         self.survey();
         (rows.into_iter().map(|row| row.key).collect(), examined)
     }
@@ -141,18 +146,21 @@ fn the_cost_of_an_old_snapshot_follows_its_age_and_not_that_of_the_queue() {
     }
     for age in [1, 10, 100, 300, 1_000, 3_000, 10_000] {
         let (head, at) = snapshots[snapshots.len() - age].clone();
-        let view = replica.gaps.view(replica.engine.view());
+        let view = replica.tombstone_spans.view(replica.engine.view());
         let ((found, examined), (changed, tested)) =
             (rows(&view, &all(1, false), at), change(&view, &all(1, false), at));
         assert_eq!([&found[0].key, &changed.unwrap().0], [&head; 2]);
         assert!(examined.max(tested) <= 2 * RUN + age / 2, "{age}: {examined} and {tested}");
-        assert!(age < 100 || !replica.gaps.is_survey_due(), "{age}: these keys are in gaps");
+        assert!(
+            age < 100 || !replica.tombstone_spans.is_survey_due(),
+            "{age}: these keys are in tombstone_spans"
+        );
         replica.survey();
     }
 }
 
 #[test]
-fn a_series_of_puts_into_a_gap_displaces_neither_its_rest_nor_others() {
+fn a_series_of_puts_into_a_tombstone_span_displaces_neither_its_rest_nor_others() {
     for order in [|number| 1_000 + number, |number| 1_500 - number] as [fn(u64) -> u64; 2] {
         let mut replica = Replica::new(RUN);
         let key = |queue: &str, number| [queue.as_bytes(), &job(number)].concat();
@@ -167,14 +175,14 @@ fn a_series_of_puts_into_a_gap_displaces_neither_its_rest_nor_others() {
 }
 
 #[test]
-fn a_replica_keeps_the_gaps_that_are_new_or_large() {
+fn a_replica_keeps_the_tombstone_spans_that_are_new_or_large() {
     let mut replica = Replica::new(RUN);
     let queue = |queue: u64| Scan { start: job(queue * 100), end: job(queue * 100 + 50), ..all(0, false) };
     let large = Scan { start: job(20_000), ..all(0, false) };
     (0..30_000).for_each(|number| replica.delete(&job(number)));
     assert_eq!(replica.scan(&large, replica.now).1, 10_000);
     assert!((0..200).all(|number| replica.scan(&queue(number), replica.now).1 == 50));
-    // This gap is too large for the memory.
+    // This tombstone span is too large for the memory.
     let long = Scan { start: [&job(60)[..], &[b'x'; 20_000]].concat().into(), end: job(99), ..all(0, false) };
     let scans = [long.clone(), long, large, queue(199), queue(150), queue(50)];
     assert_eq!(scans.map(|scan| replica.scan(&scan, replica.now).1), [38, 38, 0, 0, 0, 50]);
@@ -185,9 +193,15 @@ fn a_survey_takes_small_steps_unless_the_scan_has_delayed_the_store() {
     let steps = |is_lent| {
         let mut replica = Replica::new(RUN);
         (0..1_000).for_each(|number| replica.delete(&job(number)));
-        let (gaps, view) = (&mut replica.gaps, replica.engine.view());
-        rows(&if is_lent { gaps.lend(view) } else { gaps.view(view) }, &all(0, false), replica.now);
-        let step = |_: &u32| gaps.survey(&replica.engine, 100).is_ok() && !gaps.is_survey_due();
+        let (tombstone_spans, view) = (&mut replica.tombstone_spans, replica.engine.view());
+        rows(
+            &if is_lent { tombstone_spans.lend(view) } else { tombstone_spans.view(view) },
+            &all(0, false),
+            replica.now,
+        );
+        let step = |_: &u32| {
+            tombstone_spans.survey(&replica.engine, 100).is_ok() && !tombstone_spans.is_survey_due()
+        };
         (1..).find(step).unwrap()
     };
     assert_eq!([true, false].map(steps), [10, 1]);
@@ -205,23 +219,24 @@ fn short_runs_are_not_surveyed() {
     }
     for reverse in [false, true] {
         rows(
-            &replica.gaps.view(replica.engine.view()),
+            &replica.tombstone_spans.view(replica.engine.view()),
             &Scan { start: job(1), ..all(0, reverse) },
             replica.now,
         );
-        assert!(!replica.gaps.is_survey_due());
+        assert!(!replica.tombstone_spans.is_survey_due());
     }
 }
 
 #[test]
-fn gaps_change_no_result() {
-    // Long keys fill the memory for gaps, and their neighbours have zero bytes.
+fn tombstone_spans_change_no_result() {
+    // Long keys fill the memory for tombstone spans, and their neighbours have zero bytes.
     let key = |number: usize| [&[b'k'; 150][..], &[(number / 3) as u8], &b"\0\0"[..number % 3]].concat();
-    let (mut with_gaps, mut without) = (0, 0);
+    let (mut with_tombstone_spans, mut without) = (0, 0);
     for seed in 0..60 {
         let mut random = Random::new(seed);
         let (mut replica, keys) = (Replica::new(1 + random.below(4)), 10 + random.below(200));
-        let (mut view, mut plain) = (replica.gaps.lend(replica.engine.view()), replica.engine.view());
+        let (mut view, mut plain) =
+            (replica.tombstone_spans.lend(replica.engine.view()), replica.engine.view());
         let (mut newest, mut threshold) = (replica.now, Timestamp::ZERO);
         for _ in 0..1_500 {
             let chosen = key(random.below(keys));
@@ -233,10 +248,11 @@ fn gaps_change_no_result() {
                     replica.sweep(&chosen);
                     threshold = replica.now;
                 }
-                51..65 => replica.gaps.survey(&replica.engine, 1 + random.below(30)).unwrap(),
+                51..65 => replica.tombstone_spans.survey(&replica.engine, 1 + random.below(30)).unwrap(),
                 _ => {
                     if newest < threshold || !random.one_in(3) {
-                        (view, plain) = (replica.gaps.lend(replica.engine.view()), replica.engine.view());
+                        (view, plain) =
+                            (replica.tombstone_spans.lend(replica.engine.view()), replica.engine.view());
                         newest = replica.now;
                     }
                     let (start, end) = (key(random.below(keys)), chosen);
@@ -247,10 +263,13 @@ fn gaps_change_no_result() {
                     let (found, expected) = (rows(&view, &scan, at), rows(&plain, &scan, at));
                     assert_eq!(found.0, expected.0, "seed {seed}");
                     assert_eq!(change(&view, &scan, at).0, change(&plain, &scan, at).0, "seed {seed}");
-                    (with_gaps, without) = (with_gaps + found.1, without + expected.1);
+                    (with_tombstone_spans, without) = (with_tombstone_spans + found.1, without + expected.1);
                 }
             }
         }
     }
-    assert!(with_gaps < without * 3 / 4, "gaps were hardly used: {with_gaps} and {without}");
+    assert!(
+        with_tombstone_spans < without * 3 / 4,
+        "tombstone_spans were hardly used: {with_tombstone_spans} and {without}"
+    );
 }

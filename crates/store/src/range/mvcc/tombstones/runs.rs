@@ -1,8 +1,8 @@
 //! Finds the longest run of deleted keys among the versions that a scan passes, in either direction. This is only an
 //! estimate, because a scan may not see the newest version of a key.
 //!
-//! A run includes the gaps next to it, and the start of the scan if no value lies in between. So the gaps of a queue
-//! touch each other, and also cover the keys that were already swept.
+//! A run includes the tombstone spans next to it, and the start of the scan if no value lies in between. So the
+//! tombstone spans of a queue touch each other, and also cover the keys that were already swept.
 
 use keys::Timestamp;
 use storage::engine::Span;

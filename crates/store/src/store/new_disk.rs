@@ -17,7 +17,7 @@ use crate::replica::StoreFault;
 ///
 /// # Errors
 /// The disk has failed, or the cluster has no such member. The call can be repeated with another empty log.
-pub fn found<S: LogStore, E: Engine>(
+pub fn initialize_disk<S: LogStore, E: Engine>(
     log: &mut S,
     engine: &E,
     member: (ClusterId, NodeId),

@@ -7,7 +7,7 @@ use crate::cluster::world::World;
 
 /// Returns a cluster whose writes may pass 20 keys, including the deleted ones.
 fn cluster() -> World {
-    cluster_with(|settings| (settings.gap_keys, settings.limits.etcd_keys) = (4, 2))
+    cluster_with(|settings| (settings.tombstone_span_keys, settings.limits.etcd_keys) = (4, 2))
 }
 
 /// Puts a key and lists all, as etcd's clients do to take a lock.
@@ -42,10 +42,10 @@ fn a_write_that_passes_too_many_deleted_keys_helps_the_next_one() {
 }
 
 #[test]
-fn a_reader_finds_gaps_for_the_replica_but_does_not_hide_what_was_put_since() {
+fn a_reader_finds_tombstone_spans_for_the_replica_but_does_not_hide_what_was_put_since() {
     let mut world = cluster_with(|settings| {
         // With one step for each heartbeat, the survey would not get far enough.
-        (settings.gap_keys, settings.limits.etcd_keys, settings.sweep_versions) = (4, 2, 1);
+        (settings.tombstone_span_keys, settings.limits.etcd_keys, settings.sweep_versions) = (4, 2, 1);
     });
     leave_deleted_keys(&mut world);
     let reader = world.reader();
