@@ -74,7 +74,7 @@ const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 
 impl dyn Store + '_ {
-    /// Like [`Store::send`], for any write that has room for one more condition. Its timestamp is later than all that
+    /// Like [`Store::send`], for any write that can take one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
     pub(crate) fn write(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
         if !write.conditions.iter().any(Condition::asks_clock) && !planted(Mutant::WriteSkipsClock) {
@@ -121,7 +121,7 @@ impl dyn Store + '_ {
     }
 }
 
-/// The limits of one write, and of the patience with other gateways.
+/// The limits of one write, and the timeout for other gateways.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The bytes of a key.
@@ -152,7 +152,7 @@ impl Default for Limits {
     }
 }
 
-/// The answer to [`Store::get`].
+/// The response to [`Store::get`].
 #[derive(Clone, Debug)]
 pub struct Read {
     /// The value, if the key has one.

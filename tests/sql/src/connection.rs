@@ -1,4 +1,4 @@
-//! A client that keeps answers as they were on the wire, so that two servers can be compared.
+//! A client that keeps responses as they were on the wire, so that two servers can be compared.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ pub enum Protocol {
     Binary,
 }
 
-/// A column of an answer.
+/// A column of a response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Column {
     /// The name.
@@ -52,7 +52,7 @@ pub struct Failure {
 
 /// Everything up to `ReadyForQuery`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Answer {
+pub struct Response {
     /// The columns of the last result.
     pub columns: Vec<Column>,
     /// The rows of all results. One of `COPY` has a single value.
@@ -65,7 +65,7 @@ pub struct Answer {
     pub status: char,
 }
 
-impl Answer {
+impl Response {
     /// Returns the SQLSTATE of the error, if there was one.
     #[must_use]
     pub fn state(&self) -> Option<&str> {
@@ -115,20 +115,20 @@ impl Connection {
         }
     }
 
-    /// Runs statements that must succeed, and returns [`Answer::lines`].
+    /// Runs statements that must succeed, and returns [`Response::lines`].
     pub async fn rows(&mut self, sql: &str) -> Vec<String> {
-        let answer = self.query(sql).await;
-        assert_eq!(answer.failure, None, "{sql}");
-        answer.lines()
+        let response = self.query(sql).await;
+        assert_eq!(response.failure, None, "{sql}");
+        response.lines()
     }
 
     /// Runs statements in the simple protocol. Panics if the connection breaks.
-    pub async fn query(&mut self, sql: &str) -> Answer {
+    pub async fn query(&mut self, sql: &str) -> Response {
         self.send(sql, Protocol::Simple).await.unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
     /// Runs a statement.
-    pub async fn send(&mut self, sql: &str, protocol: Protocol) -> io::Result<Answer> {
+    pub async fn send(&mut self, sql: &str, protocol: Protocol) -> io::Result<Response> {
         let mut request = BytesMut::new();
         if protocol == Protocol::Simple {
             frontend::query(sql, &mut request)?;
@@ -145,7 +145,7 @@ impl Connection {
     }
 
     /// Runs `COPY FROM STDIN`. The pieces of the data end anywhere, even within a character.
-    pub async fn copy(&mut self, sql: &str, data: &[u8]) -> Answer {
+    pub async fn copy(&mut self, sql: &str, data: &[u8]) -> Response {
         let mut request = BytesMut::new();
         frontend::query(sql, &mut request).unwrap();
         for piece in data.chunks(data.len() / 20 + 1) {
@@ -164,7 +164,7 @@ impl Connection {
         Ok(self.exchange(&request).await?.columns)
     }
 
-    /// Sends any bytes without waiting for an answer. [`Connection::exchange`] reads that later.
+    /// Sends any bytes without waiting for a response. [`Connection::exchange`] reads that later.
     pub async fn write(&mut self, request: &[u8]) {
         self.socket.write_all(request).await.unwrap();
     }
@@ -176,23 +176,23 @@ impl Connection {
     }
 
     /// Sends any messages, and reads up to `ReadyForQuery`, or up to an error after which the server hangs up.
-    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
+    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Response> {
         self.socket.write_all(request).await?;
-        let mut answer = Answer::default();
+        let mut response = Response::default();
         loop {
             let (kind, mut body) = match self.message().await {
-                Err(_) if answer.failure.is_some() => return Ok(answer),
+                Err(_) if response.failure.is_some() => return Ok(response),
                 message => message?,
             };
             match kind {
-                b'T' => answer.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
-                b'D' => answer.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
-                b'd' => answer.rows.push(vec![Some(body)]),
+                b'T' => response.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
+                b'D' => response.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
+                b'd' => response.rows.push(vec![Some(body)]),
                 b'K' => self.key = body,
                 b'R' if body != [0; 4][..] => return Err(io::Error::other("the server asks for a password")),
-                b'C' => answer.tags.push(string(&mut body)),
-                b'E' => answer.failure = Some(failure(body)),
-                b'Z' => return Ok(Answer { status: body.get_u8().into(), ..answer }),
+                b'C' => response.tags.push(string(&mut body)),
+                b'E' => response.failure = Some(failure(body)),
+                b'Z' => return Ok(Response { status: body.get_u8().into(), ..response }),
                 _ => {}
             }
         }

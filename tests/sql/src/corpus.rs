@@ -9,7 +9,7 @@ use flate2::read::GzDecoder;
 use md5::{Digest, Md5};
 use sqllogictest::{Condition, DefaultColumnType, QueryExpect, Record, SortMode, StatementExpect};
 
-use crate::{Answer, Oracle, Protocol};
+use crate::{Oracle, Protocol, Response};
 
 /// The name of our dialect in `skipif` and `onlyif`.
 const DIALECT: &str = "postgresql";
@@ -42,7 +42,7 @@ pub async fn run(oracle: &Oracle, path: &Path) -> Score {
     let (mut pair, mut score) = (oracle.fresh().await, Score::default());
     for record in records(path) {
         let (Record::Statement { loc, sql, .. } | Record::Query { loc, sql, .. }) = &record else { continue };
-        let [expected, got] = pair.answers(sql, Protocol::Simple).await;
+        let [expected, got] = pair.responses(sql, Protocol::Simple).await;
         score.records += 1;
         if passes(&record, &expected) {
             score.counted += 1;
@@ -82,13 +82,13 @@ fn records(path: &Path) -> Vec<Record<DefaultColumnType>> {
     records
 }
 
-fn passes(record: &Record<DefaultColumnType>, answer: &Answer) -> bool {
+fn passes(record: &Record<DefaultColumnType>, response: &Response) -> bool {
     match record {
         Record::Statement { expected: StatementExpect::Error(_), .. }
-        | Record::Query { expected: QueryExpect::Error(_), .. } => answer.failure.is_some(),
+        | Record::Query { expected: QueryExpect::Error(_), .. } => response.failure.is_some(),
         Record::Query { expected: QueryExpect::Results { types, sort_mode, results, .. }, .. } => {
             let row = |row: &Vec<Option<Bytes>>| Vec::from_iter(row.iter().zip(types).map(render));
-            let mut rows = Vec::from_iter(answer.rows.iter().map(row));
+            let mut rows = Vec::from_iter(response.rows.iter().map(row));
             if *sort_mode == Some(SortMode::RowSort) {
                 rows.sort();
             }
@@ -97,11 +97,11 @@ fn passes(record: &Record<DefaultColumnType>, answer: &Answer) -> bool {
                 values.sort();
             }
             // `hash-threshold` only says which of the two forms the author of the file got.
-            answer.failure.is_none()
-                && answer.columns.len() == types.len()
+            response.failure.is_none()
+                && response.columns.len() == types.len()
                 && (values == *results || *results == [hash(&values)])
         }
-        _ => answer.failure.is_none(),
+        _ => response.failure.is_none(),
     }
 }
 

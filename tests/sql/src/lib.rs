@@ -12,7 +12,7 @@ mod postgres;
 pub mod script;
 pub mod sim;
 
-pub use connection::{Answer, Column, Connection, Failure, Protocol};
+pub use connection::{Column, Connection, Failure, Protocol, Response};
 pub use gateway::{Gateway, kv_sql};
 pub use oracle::{Oracle, Pair};
 pub use postgres::{Postgres, program};

@@ -1,12 +1,12 @@
-//! Runs statements on PostgreSQL and on kv-sql, and compares the answers.
+//! Runs statements on PostgreSQL and on kv-sql, and compares the responses.
 
 use std::fmt::Write;
 
 use testing::Cluster;
 
-use crate::{Answer, Connection, Gateway, Postgres, Protocol};
+use crate::{Connection, Gateway, Postgres, Protocol, Response};
 
-/// The rows of an answer that a report shows.
+/// The rows of a response that a report shows.
 const SHOWN: usize = 8;
 
 /// Both servers.
@@ -58,15 +58,15 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// Returns the answer of PostgreSQL, and then that of kv-sql. Panics if a connection breaks.
-    pub async fn answers(&mut self, sql: &str, protocol: Protocol) -> [Answer; 2] {
+    /// Returns the response of PostgreSQL, and then that of kv-sql. Panics if a connection breaks.
+    pub async fn responses(&mut self, sql: &str, protocol: Protocol) -> [Response; 2] {
         let both = tokio::join!(self.postgres.send(sql, protocol), self.gateway.send(sql, protocol));
-        [both.0, both.1].map(|answer| answer.unwrap_or_else(|error| panic!("{sql}: {error}")))
+        [both.0, both.1].map(|response| response.unwrap_or_else(|error| panic!("{sql}: {error}")))
     }
 
-    /// Runs a statement on both. Returns their common answer, or a description of the difference.
-    pub async fn compare(&mut self, sql: &str, protocol: Protocol) -> Result<Answer, String> {
-        let [mut expected, mut got] = self.answers(sql, protocol).await;
+    /// Runs a statement on both. Returns their common response, or a description of the difference.
+    pub async fn compare(&mut self, sql: &str, protocol: Protocol) -> Result<Response, String> {
+        let [mut expected, mut got] = self.responses(sql, protocol).await;
         if !is_ordered(sql) {
             expected.rows.sort();
             got.rows.sort();
@@ -112,26 +112,26 @@ fn is_ordered(sql: &str) -> bool {
     outside.contains("ORDER BY") || outside.starts_with("FETCH")
 }
 
-/// Describes what an answer does not have in common with another.
-fn describe(answer: &Answer, other: &Answer) -> String {
+/// Describes what a response does not have in common with another.
+fn describe(response: &Response, other: &Response) -> String {
     let mut text = String::new();
-    if answer.status != other.status {
-        write!(text, "status {} ", answer.status).unwrap();
+    if response.status != other.status {
+        write!(text, "status {} ", response.status).unwrap();
     }
-    if let Some(failure) = &answer.failure {
+    if let Some(failure) = &response.failure {
         return format!("{text}{} {}", failure.state, failure.message);
     }
-    write!(text, "{} ", answer.tags.join(", ")).unwrap();
-    for (index, column) in answer.columns.iter().enumerate() {
+    write!(text, "{} ", response.tags.join(", ")).unwrap();
+    for (index, column) in response.columns.iter().enumerate() {
         if other.failure.is_none() && other.columns.get(index) != Some(column) {
             write!(text, "column {index} {:?} type {} ({}) ", column.name, column.ty, column.modifier)
                 .unwrap();
         }
     }
-    let same = answer.rows.iter().zip(&other.rows).take_while(|(a, b)| a == b).count();
+    let same = response.rows.iter().zip(&other.rows).take_while(|(a, b)| a == b).count();
     if same > 0 {
         write!(text, "after {same} equal rows: ").unwrap();
     }
-    let rows = answer.lines().into_iter().skip(same).take(SHOWN);
+    let rows = response.lines().into_iter().skip(same).take(SHOWN);
     text + &format!("{:?}", Vec::from_iter(rows.map(|row| row.chars().take(400).collect::<String>())))
 }

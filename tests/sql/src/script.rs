@@ -1,4 +1,4 @@
-//! Scripts that must give the same answers on PostgreSQL and on kv-sql.
+//! Scripts that must give the same responses on PostgreSQL and on kv-sql.
 //!
 //! A statement ends with a semicolon at the end of a line. After the line `-- unsupported`, the next one runs only on
 //! kv-sql, which must refuse it with `0A000`.
@@ -24,9 +24,9 @@ pub async fn run(oracle: &Oracle, path: &Path, protocol: Protocol) -> Vec<String
         let statement = std::mem::take(&mut sql);
         let statement = statement.trim_end();
         let difference = if std::mem::take(&mut is_unsupported) {
-            let answer = pair.gateway.query(statement).await;
-            let is_refused = answer.state() == Some("0A000");
-            (!is_refused).then(|| format!("{statement}\n  expected 0A000, got {:?}", answer.failure))
+            let response = pair.gateway.query(statement).await;
+            let is_refused = response.state() == Some("0A000");
+            (!is_refused).then(|| format!("{statement}\n  expected 0A000, got {:?}", response.failure))
         } else {
             pair.compare(statement, protocol).await.err()
         };

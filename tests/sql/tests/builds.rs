@@ -128,8 +128,8 @@ async fn another_gateway_ends_the_build_of_one_that_has_died() {
         first.signal(Signal::KILL);
     };
     let view = "CREATE MATERIALIZED VIEW v AS SELECT k, sum(u) FROM t GROUP BY k";
-    let (answer, ()) = tokio::join!(builder.send(view, Protocol::Simple), kill);
-    assert!(answer.is_err(), "{answer:?}");
+    let (response, ()) = tokio::join!(builder.send(view, Protocol::Simple), kill);
+    assert!(response.is_err(), "{response:?}");
     other.rows("UPDATE t SET u = u + 1 WHERE id IN (0, 11900)").await;
     let is_built = async || first_key(&client, keys::STATEMENTS).await.is_none().then_some(());
     wait_until("the view is built", is_built).await;

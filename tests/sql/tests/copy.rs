@@ -10,9 +10,9 @@ async fn load(pair: &mut Pair, options: &str, data: &[u8]) -> bool {
     let (sql, mut outcomes) = (format!("COPY t FROM STDIN {options}"), Vec::new());
     for connection in [&mut pair.postgres, &mut pair.gateway] {
         connection.rows("BEGIN").await;
-        let answer = connection.copy(&sql, data).await;
+        let response = connection.copy(&sql, data).await;
         let rows = connection.query("TABLE t").await.rows;
-        outcomes.push((answer.state().map(str::to_owned), answer.tags, rows));
+        outcomes.push((response.state().map(str::to_owned), response.tags, rows));
         connection.rows("ROLLBACK").await;
     }
     assert_eq!(outcomes[1], outcomes[0], "{sql}: {}", data.escape_ascii());
@@ -112,7 +112,7 @@ async fn what_is_written_is_read_again() {
         ["", "CSV", "BINARY", "(FORMAT csv, HEADER, QUOTE '.', ESCAPE '!', NULL 'x', ENCODING 'LATIN9')"]
     {
         let sql = format!("COPY ({rows}) TO STDOUT {options}");
-        let [expected, got] = pair.answers(&sql, Protocol::Simple).await;
+        let [expected, got] = pair.responses(&sql, Protocol::Simple).await;
         assert_eq!(got, expected, "{sql}");
         let data = Vec::from_iter(got.rows.into_iter().flatten().flatten()).concat();
         assert!(load(&mut pair, options, &data).await, "{sql}");

@@ -34,7 +34,7 @@ async fn cancel(gateway: &Gateway, connection: &mut Connection) -> Option<String
         }
     };
     tokio::select! {
-        answer = timeout(SOON, connection.exchange(&[])) => Some(answer.ok()?.unwrap().failure?.state),
+        response = timeout(SOON, connection.exchange(&[])) => Some(response.ok()?.unwrap().failure?.state),
         () = repeat => None,
     }
 }
@@ -56,8 +56,8 @@ async fn timeout_stops_a_single_long_call() {
     connection.rows("SET statement_timeout = '100ms'").await;
     for function in ["gcd", "lcm"] {
         let sql = format!("SELECT {function}(7::numeric ^ 150000, 3::numeric ^ 270000)");
-        let answer = timeout(Duration::from_secs(3), connection.query(&sql)).await.expect(function);
-        assert_eq!(answer.state(), Some("57014"), "{function}");
+        let response = timeout(Duration::from_secs(3), connection.query(&sql)).await.expect(function);
+        assert_eq!(response.state(), Some("57014"), "{function}");
     }
 }
 

@@ -52,8 +52,8 @@ async fn another_gateway_ends_the_commit_of_one_that_has_died() {
         wait_until("the table is locked", is_locked).await;
         first.signal(Signal::KILL);
     };
-    let (answer, ()) = tokio::join!(large.send("UPDATE t SET n = n + 1", Protocol::Simple), kill);
-    assert!(answer.is_err(), "{answer:?}");
+    let (response, ()) = tokio::join!(large.send("UPDATE t SET n = n + 1", Protocol::Simple), kill);
+    assert!(response.is_err(), "{response:?}");
     other.rows("INSERT INTO t VALUES (0, -1)").await;
     assert_eq!(other.rows("SELECT count(*), count(DISTINCT n) FROM t WHERE n >= 0").await, ["6000|1"]);
     assert_eq!(is_locked().await, None);
@@ -66,8 +66,8 @@ async fn a_replay_that_fails_gives_up_the_lock() {
     large.rows("CREATE TABLE t (id int PRIMARY KEY)").await;
     large.rows("BEGIN; SAVEPOINT s; SELECT 1").await;
     other.rows("INSERT INTO t VALUES (7)").await;
-    let answer = large.query("INSERT INTO t SELECT generate_series(1, 10100); COMMIT").await;
-    assert_eq!((answer.state(), answer.status), (Some("23505"), 'E'));
+    let response = large.query("INSERT INTO t SELECT generate_series(1, 10100); COMMIT").await;
+    assert_eq!((response.state(), response.status), (Some("23505"), 'E'));
     other.rows("SET statement_timeout = '30s'").await;
     other.rows("INSERT INTO t VALUES (8)").await;
 }

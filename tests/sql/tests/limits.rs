@@ -99,7 +99,7 @@ async fn long_inserts_and_scripts_fit_into_the_memory() {
 
 /// Such a statement is parsed in pieces, which must not show.
 #[tokio::test]
-async fn a_long_insert_answers_as_on_postgresql() {
+async fn a_long_insert_behaves_as_on_postgresql() {
     let oracle = Oracle::start().await;
     let mut pair = oracle.fresh().await;
     pair.compare("CREATE TABLE t (id int PRIMARY KEY, s text DEFAULT 'd')", Protocol::Simple).await.unwrap();
@@ -116,8 +116,12 @@ async fn a_long_insert_answers_as_on_postgresql() {
         "('x', 'y')",
     ] {
         let sql = format!("INSERT INTO t VALUES {rows}, {end}");
-        let [expected, got] = pair.answers(&sql, Protocol::Simple).await.map(|answer| {
-            (answer.rows, answer.tags, answer.failure.map(|failure| (failure.message, failure.position)))
+        let [expected, got] = pair.responses(&sql, Protocol::Simple).await.map(|response| {
+            (
+                response.rows,
+                response.tags,
+                response.failure.map(|failure| (failure.message, failure.position)),
+            )
         });
         assert!(got == expected, "{end}: {:?}, and not {:?}", got.2, expected.2);
         pair.compare("TRUNCATE t", Protocol::Simple).await.unwrap();
@@ -257,8 +261,8 @@ async fn many_large_messages_fit_or_are_refused() {
     assert_eq!(gateway.connect().await.exchange(&request).await.unwrap().lines(), ["16777116"]);
 
     let mut connections = join_all((0..30).map(|_| gateway.connect())).await;
-    for answer in join_all(connections.iter_mut().map(|connection| connection.exchange(&request))).await {
-        assert!(matches!(answer.unwrap().state(), None | Some("53200")));
+    for response in join_all(connections.iter_mut().map(|connection| connection.exchange(&request))).await {
+        assert!(matches!(response.unwrap().state(), None | Some("53200")));
     }
     assert_eq!(connections[0].rows("SELECT 1").await, ["1"]);
     assert_within_memory(&gateway, "the messages");

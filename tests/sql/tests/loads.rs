@@ -16,8 +16,8 @@ async fn a_load_may_exceed_the_memory() {
     loader.rows(TABLE).await;
     loader.rows("INSERT INTO t VALUES (7, 'old')").await;
     loader.rows("BEGIN; TRUNCATE t").await;
-    let answer = loader.copy("COPY t (id, s) FROM STDIN", data(40_000).as_bytes()).await;
-    assert_eq!((answer.failure, answer.tags), (None, vec!["COPY 40000".to_owned()]));
+    let response = loader.copy("COPY t (id, s) FROM STDIN", data(40_000).as_bytes()).await;
+    assert_eq!((response.failure, response.tags), (None, vec!["COPY 40000".to_owned()]));
     loader.rows("UPDATE t SET s = 'new' WHERE id = 7").await;
     assert_eq!(other.rows("SELECT s FROM t").await, ["old"]);
     loader.rows("COMMIT").await;
@@ -31,8 +31,8 @@ async fn a_load_that_fails_leaves_the_table_as_it_was() {
     let (mut loader, mut other) = (gateway.connect().await, gateway.connect().await);
     loader.rows(TABLE).await;
     for (last, state) in [("0\tagain", "23505"), ("x\ty", "22P02")] {
-        let answer = loader.copy("COPY t (id, s) FROM STDIN", (data(3000) + last).as_bytes()).await;
-        assert_eq!(answer.state(), Some(state), "{answer:?}");
+        let response = loader.copy("COPY t (id, s) FROM STDIN", (data(3000) + last).as_bytes()).await;
+        assert_eq!(response.state(), Some(state), "{response:?}");
     }
     loader.rows("BEGIN").await;
     assert_eq!(loader.copy("COPY t (id, s) FROM STDIN", data(3000).as_bytes()).await.failure, None);

@@ -114,7 +114,7 @@ async fn a_login_takes_tls_and_the_password() {
 }
 
 #[tokio::test]
-async fn large_answers_and_cancel_requests_pass_through_tls() {
+async fn large_responses_and_cancel_requests_pass_through_tls() {
     let site = Site::start().await;
     let printed = site.psql("", "SELECT repeat('x', 999999) FROM generate_series(1, 10)").await;
     assert_eq!(printed.len(), 9_999_999);

@@ -1,4 +1,4 @@
-//! kv-sql gives the same answers as PostgreSQL.
+//! kv-sql gives the same responses as PostgreSQL.
 
 use std::path::Path;
 

@@ -118,10 +118,10 @@ async fn attempt(
     };
     admin.rows(&all("GRANT", "TO")).await;
     user.rows("BEGIN").await;
-    let answer = user.copy(sql, b"").await;
+    let response = user.copy(sql, b"").await;
     user.rows("ROLLBACK; DEALLOCATE ALL").await;
     admin.rows(&all("REVOKE", "FROM")).await;
-    answer.failure.map(|failure| failure.state)
+    response.failure.map(|failure| failure.state)
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use sql_tests::sim::{self, Bug, Tally};
 
 const SEEDS: u64 = 64;
 /// A planted bug has to show within this many seeds.
-const PATIENCE: usize = 1000;
+const MAX_SEEDS: usize = 1000;
 
 #[test]
 fn gateways_are_strictly_serializable_under_faults() {
@@ -33,7 +33,7 @@ fn seed_decides_everything() {
 fn every_planted_bug_is_caught() {
     for bug in Bug::all() {
         let seed = sim::seeds_for(bug)
-            .take(PATIENCE)
+            .take(MAX_SEEDS)
             .find(|seed| sim::run(*seed, Some(bug), &mut Tally::default()).is_err());
         let seed = seed.unwrap_or_else(|| panic!("{bug} is not caught"));
         println!("{bug} is caught with seed {seed}");

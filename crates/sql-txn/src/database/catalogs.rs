@@ -34,7 +34,7 @@ pub(crate) struct Sighting {
 
 /// A linearizable read of the version, which all sessions share that ask before it is sent.
 struct Probe {
-    answer: Shared<BoxFuture<'static, Result<Sighting>>>,
+    response: Shared<BoxFuture<'static, Result<Sighting>>>,
     is_sent: Arc<AtomicBool>,
 }
 
@@ -131,14 +131,14 @@ impl Catalogs {
 
     fn join_probe(&self) -> Shared<BoxFuture<'static, Result<Sighting>>> {
         let mut probe = lock(&self.probe);
-        if let Some(Probe { answer, is_sent }) = &*probe
-            && (!is_sent.load(SeqCst) || planted(Mutant::SharesEarlierProbe) && answer.peek().is_none())
+        if let Some(Probe { response, is_sent }) = &*probe
+            && (!is_sent.load(SeqCst) || planted(Mutant::SharesEarlierProbe) && response.peek().is_none())
         {
-            return answer.clone();
+            return response.clone();
         }
         let (store, is_sent) = (self.store.clone(), Arc::new(AtomicBool::new(false)));
         let (sending, barrier) = (is_sent.clone(), self.barrier.clone());
-        let answer = async move {
+        let response = async move {
             // The other sessions that are ready to run can join meanwhile.
             store.sleep(Duration::ZERO).await;
             sending.store(true, SeqCst);
@@ -146,7 +146,7 @@ impl Catalogs {
             barrier.fetch_max(moment.barrier, Relaxed);
             Ok(Sighting { version, timestamp: moment.timestamp })
         };
-        probe.insert(Probe { answer: answer.boxed().shared(), is_sent }).answer.clone()
+        probe.insert(Probe { response: response.boxed().shared(), is_sent }).response.clone()
     }
 
     /// Makes the first read of a transaction that has picked a `version`. Unless that is likely to be needless, a probe is

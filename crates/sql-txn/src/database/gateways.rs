@@ -16,7 +16,7 @@ use crate::{Condition, Write, lock};
 
 const ROUND: Duration = Duration::from_secs(10);
 /// A gateway counts as dead after this many rounds of silence.
-const PATIENCE: u32 = 6;
+const TIMEOUT_ROUNDS: u32 = 6;
 
 /// What a round finds of a gateway.
 #[derive(Clone, Default, PartialEq)]
@@ -63,7 +63,7 @@ async fn round(database: &Database, beat: i64, records: &mut Records<Sign>) -> R
     records.count(present);
 
     let mut silent = records.all().clone();
-    silent.retain(|_, (_, rounds)| *rounds >= PATIENCE);
+    silent.retain(|_, (_, rounds)| *rounds >= TIMEOUT_ROUNDS);
     owners.retain(|id, _| silent.remove(&keys::gateway(*id)).is_some());
     *lock(&database.0.dead_gateways) = Vec::from_iter(owners.into_keys());
     // These have no schemas left.

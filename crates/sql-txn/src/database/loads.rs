@@ -10,7 +10,7 @@ use super::{Database, Records, encode_number};
 use crate::{Condition, Write, lock};
 
 /// A load counts as abandoned after this many rounds of silence, which is a minute.
-const PATIENCE: u32 = 6;
+const TIMEOUT_ROUNDS: u32 = 6;
 
 /// The record of a load, which is kept alive until this is dropped.
 pub(crate) struct LoadRecord {
@@ -50,7 +50,7 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
         let mut conditions = vec![Condition::Is(key.clone(), Some(value.clone()))];
         let changes = if lock(&database.0.loads).contains(key) {
             vec![(key.clone(), Some(encode_number(beat)))]
-        } else if *rounds >= PATIENCE {
+        } else if *rounds >= TIMEOUT_ROUNDS {
             // A large commit only looks for the record when it takes its lock.
             conditions.push(Condition::Is(keys::LOCK.into(), None));
             let ([table, start, end], []) = key[keys::LOADS.len()..].as_chunks() else {

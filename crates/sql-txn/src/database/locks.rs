@@ -13,7 +13,7 @@ use crate::large_commit::LargeCommit;
 use crate::lock;
 
 /// The number of rounds in [`Limits::silence`](crate::Limits::silence).
-const PATIENCE: u32 = 5;
+const TIMEOUT_ROUNDS: u32 = 5;
 /// How often a waiting transaction looks at the catalog in that time.
 const LOOKS: u32 = 100;
 
@@ -60,7 +60,7 @@ type Silence = ((u64, Option<Bytes>), u32);
 pub(super) async fn watch(database: &Database) {
     let mut silence = Silence::default();
     for number in 0..=i64::MAX {
-        database.store().sleep(database.limits().silence / PATIENCE).await;
+        database.store().sleep(database.limits().silence / TIMEOUT_ROUNDS).await;
         // The next round tries again, and clients hear of a store that fails.
         let _ = round(database, number, &mut silence).await;
     }
@@ -79,7 +79,7 @@ async fn round(database: &Database, number: i64, (sign, rounds): &mut Silence) -
         let present = (commit.version, commit.sign_of_life().await?);
         *rounds = if present == *sign { rounds.saturating_add(1) } else { 0 };
         *sign = present;
-        if *rounds < PATIENCE {
+        if *rounds < TIMEOUT_ROUNDS {
             return Ok(());
         }
     } else if lock(&database.0.owners).contains(&held.owner) {

@@ -58,9 +58,9 @@ impl Transaction {
         while !claims.is_empty() {
             let store = self.database.store();
             let calls = claims.iter().map(|(span, shared)| store.claim(priority, span.clone(), *shared));
-            let answers = join_all(Vec::from_iter(calls)).await;
-            for (answer, (_, shared)) in answers.into_iter().zip(take(&mut claims)) {
-                let Ok((granted, rest)) = answer else { continue };
+            let responses = join_all(Vec::from_iter(calls)).await;
+            for (response, (_, shared)) in responses.into_iter().zip(take(&mut claims)) {
+                let Ok((granted, rest)) = response else { continue };
                 timestamp = timestamp.max(Some(granted));
                 claims.extend(rest.and_then(|rest| self.want(rest, shared)));
             }

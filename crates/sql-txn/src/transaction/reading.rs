@@ -118,15 +118,15 @@ impl Transaction {
         known.or_else(|| self.this.expected.get(key).copied())
     }
 
-    /// Makes the commit test whether a key exists. Returns false if there is no room: unlike reads, such conditions
+    /// Makes the commit test whether a key exists. Returns false if the condition does not fit: unlike reads, conditions
     /// cannot be merged.
     fn note_expected(&mut self, key: &Bytes, exists: bool) -> bool {
-        let has_room = self.this.expected.len() < self.database.limits().operations / 2
+        let fits = self.this.expected.len() < self.database.limits().operations / 2
             && self.this.expected_memory.grow(key.len() + OVERHEAD).is_ok();
-        if has_room {
+        if fits {
             self.this.expected.insert(key.clone(), exists);
         }
-        has_room
+        fits
     }
 
     /// Reads about `limit` keys from the start of a span, or from its end. Only the part that was read can conflict.
@@ -261,7 +261,7 @@ impl Transaction {
         let store = self.database.store();
         let reads = stream::iter(keys)
             .map(|(position, at, key)| store.get(key, at).map_ok(move |read| (position, read)));
-        // In order, the answers that wait for an earlier one would take memory that nobody counts.
+        // In order, the responses that wait for an earlier one would take memory that nobody counts.
         let mut reads = reads.buffer_unordered(AT_ONCE).boxed();
         while let Some((position, read)) = reads.try_next().await?
             && take(position, read.value)?

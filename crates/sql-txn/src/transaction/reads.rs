@@ -51,7 +51,7 @@ impl Reads {
         if start >= end {
             return;
         }
-        // A key may be a slice of a large answer, which it would keep in memory.
+        // A key may be a slice of a large response, which it would keep in memory.
         let (mut start, mut end) = (Bytes::copy_from_slice(&start), Bytes::copy_from_slice(&end));
         while let Some((other, other_end)) = self.spans.range::<Bytes, _>(..=&end).next_back()
             && *other_end >= start

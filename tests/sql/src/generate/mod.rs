@@ -1,4 +1,4 @@
-//! Random statements whose answers do not depend on the plan, so that they can be compared with PostgreSQL's.
+//! Random statements whose responses do not depend on the plan, so that they can be compared with PostgreSQL's.
 //!
 //! The order in which a server evaluates conditions is its own. So expressions over rows cannot fail, and have one
 //! spelling for each value. Expressions that can fail have only constants.
@@ -33,7 +33,7 @@ pub struct Tally {
     pub failed: usize,
     /// Those that kv-sql refused as unsupported. Only expressions of constants may be.
     pub refused: usize,
-    /// Those with different answers.
+    /// Those with different responses.
     pub differences: Vec<String>,
 }
 
@@ -61,7 +61,7 @@ pub async fn run(oracle: &Oracle, seed: u64, tally: &mut Tally) {
         let protocol = generator.pick(&[Protocol::Simple, Protocol::Text, Protocol::Binary]);
         tally.statements += 1;
         match pair.compare(&sql, protocol).await {
-            Ok(answer) if answer.failure.is_some() => {
+            Ok(response) if response.failure.is_some() => {
                 tally.failed += 1;
                 // PostgreSQL stops at the row that fails, while kv-sql has numbered the later ones too.
                 if sql.starts_with("INSERT INTO numbered (a) SELECT") {
@@ -69,7 +69,7 @@ pub async fn run(oracle: &Oracle, seed: u64, tally: &mut Tally) {
                     tally.differences.extend(reset.err());
                 }
             }
-            Ok(answer) => tally.with_rows += usize::from(!answer.rows.is_empty()),
+            Ok(response) => tally.with_rows += usize::from(!response.rows.is_empty()),
             Err(_)
                 if sql.ends_with(grammar::CONSTANT)
                     && pair.gateway.query(&sql).await.state() == Some("0A000") =>

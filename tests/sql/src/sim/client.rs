@@ -20,14 +20,14 @@ use super::store::{Cluster, Link};
 
 /// What a client is told about a statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Answer {
+pub enum Response {
     /// Its rows, and then its tag.
     Done(Vec<String>),
     /// The SQLSTATE of its error.
     Failed(String),
 }
 
-impl Answer {
+impl Response {
     /// Returns the rows that consist of one integer.
     pub fn numbers(&self) -> Vec<i64> {
         match self {
@@ -99,7 +99,7 @@ impl Client {
     }
 
     /// Runs a statement. A commit that it makes counts as that of `transaction`. The lines after `COPY` are its data.
-    pub async fn run(&mut self, sql: &str, transaction: Option<usize>) -> Answer {
+    pub async fn run(&mut self, sql: &str, transaction: Option<usize>) -> Response {
         if let Some((copy, data)) = sql.split_once('\n').filter(|_| sql.starts_with("COPY")) {
             // Spaces make it large enough for a load, and its pieces end within lines.
             let data = data.replace('\n', &format!("{:300}\n", ""));
@@ -119,15 +119,15 @@ impl Client {
             known.clone().unwrap_or_else(|| self.socket.cluster.state().random.random::<u64>().to_string());
         let parse = known.is_none().then(|| parse(&name, sql));
         let requests = parse.into_iter().chain([bind("", &name), execute(""), sync()]);
-        let answer = self.send(requests.collect(), transaction).await;
-        if let (Some(prepared), Answer::Done(_)) = (&mut self.prepared, &answer) {
+        let response = self.send(requests.collect(), transaction).await;
+        if let (Some(prepared), Response::Done(_)) = (&mut self.prepared, &response) {
             prepared.insert(sql.to_owned(), name);
         }
-        answer
+        response
     }
 
     /// Like [`Client::run`], for any requests.
-    pub async fn send(&mut self, requests: Vec<Request>, transaction: Option<usize>) -> Answer {
+    pub async fn send(&mut self, requests: Vec<Request>, transaction: Option<usize>) -> Response {
         let (mut requests, cluster) = (requests.into_iter().peekable(), &self.socket.cluster);
         while let Some(mut request) = requests.next() {
             request.precedes_sync = requests.peek().is_some_and(|next| next.kind == b'S');
@@ -164,7 +164,7 @@ pub fn sync() -> Request {
     request(b'S', String::new())
 }
 
-fn decode(received: &mut BytesMut) -> Answer {
+fn decode(received: &mut BytesMut) -> Response {
     let (mut lines, mut failure) = (Vec::new(), None);
     while let Some(message) = Message::parse(received).unwrap() {
         match message {
@@ -192,7 +192,7 @@ fn decode(received: &mut BytesMut) -> Answer {
             _ => {}
         }
     }
-    failure.map_or(Answer::Done(lines), Answer::Failed)
+    failure.map_or(Response::Done(lines), Response::Failed)
 }
 
 impl sql_session::Client for Socket {

@@ -119,8 +119,8 @@ fn statement_that_fills_the_disks_leaves_nothing_behind() {
         [&copy, "CREATE INDEX ON s.t (n, g)", "CREATE MATERIALIZED VIEW v AS SELECT id, n FROM s.t"]
     {
         with_schema(async |cluster, mut a, _| {
-            let (answer, ()) = join(a.run(statement, None), fill_after(3, cluster)).await;
-            assert_eq!(answer, failed("53100"), "{statement}");
+            let (response, ()) = join(a.run(statement, None), fill_after(3, cluster)).await;
+            assert_eq!(response, failed("53100"), "{statement}");
             assert_tidy(cluster, a).await;
         });
     }

@@ -34,7 +34,7 @@ use sql_session::Gateway;
 use sql_txn::{Database, Limits};
 
 pub use bug::Bug;
-use client::{Answer, Client, start_gateway};
+use client::{Client, Response, start_gateway};
 pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;
@@ -124,7 +124,7 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
     let ending_in = |state: &str| {
         history
             .iter()
-            .filter(|observed| observed.answers.last() == Some(&Answer::Failed(state.into())))
+            .filter(|observed| observed.responses.last() == Some(&Response::Failed(state.into())))
             .count()
     };
     tally.transactions += history.len();
@@ -150,8 +150,8 @@ impl Run {
     async fn all(&self) {
         let mut client = Client::connect(&self.cluster, &self.start_gateway().1);
         for statement in workload::SETUP {
-            let answer = client.run(statement, None).await;
-            assert!(matches!(answer, Answer::Done(_)), "{statement}: {answer:?}");
+            let response = client.run(statement, None).await;
+            assert!(matches!(response, Response::Done(_)), "{statement}: {response:?}");
         }
         {
             let state = &mut *self.cluster.state();
@@ -213,18 +213,19 @@ impl Run {
     async fn transact(&self, client: &mut Client, statements: Vec<String>) {
         let latest = || self.cluster.state().data.latest;
         let (position, began) = (self.history.borrow().len(), latest());
-        let observed = Observed { statements: statements.clone(), answers: Vec::new(), began, ended: began };
+        let observed =
+            Observed { statements: statements.clone(), responses: Vec::new(), began, ended: began };
         self.history.borrow_mut().push(observed);
         for statement in &statements {
             let sent = self.cluster.clock.now();
-            let answer = client.run(statement, Some(position)).await;
+            let response = client.run(statement, Some(position)).await;
             if statement.starts_with(workload::TICKET) {
                 self.draws
                     .borrow_mut()
-                    .push(Draw { values: answer.numbers(), time: sent..self.cluster.clock.now() });
+                    .push(Draw { values: response.numbers(), time: sent..self.cluster.clock.now() });
             }
-            let is_fault = answer.is_fault();
-            self.history.borrow_mut()[position].answers.push(answer);
+            let is_fault = response.is_fault();
+            self.history.borrow_mut()[position].responses.push(response);
             self.history.borrow_mut()[position].ended = latest();
             if is_fault {
                 while client.run("ROLLBACK", Some(position)).await.is_fault() {}

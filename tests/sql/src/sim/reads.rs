@@ -10,7 +10,7 @@ use sql_session::Gateway;
 use sql_txn::{Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write};
 use sql_types::{Budget, Result};
 
-use super::client::{Answer, Client};
+use super::client::{Client, Response};
 use super::store::{Cluster, Link, data_prefix};
 
 /// Runs statements that must succeed, without faults. Returns how many rows and index entries each has asked for or got.
@@ -22,8 +22,8 @@ pub fn keys_read(statements: &[&str]) -> Vec<usize> {
     let (mut client, mut counts) = (Client::connect(&cluster, &gateway), Vec::new());
     cluster.clock.run(async {
         for statement in statements {
-            let answer = client.run(statement, None).await;
-            assert!(matches!(answer, Answer::Done(_)), "{statement}: {answer:?}");
+            let response = client.run(statement, None).await;
+            assert!(matches!(response, Response::Done(_)), "{statement}: {response:?}");
             counts.push(store.keys.swap(0, Ordering::Relaxed));
         }
     });

@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom;
 use sql_catalog::keys;
 use sql_txn::Write;
 
-use super::client::{Answer, Client, start_gateway};
+use super::client::{Client, Response, start_gateway};
 use super::store::Cluster;
 
 const SETUP: &str = "CREATE TYPE mood AS ENUM ('first'); CREATE TABLE keyed (id serial PRIMARY KEY); \
@@ -56,8 +56,9 @@ async fn scenario(cluster: &Cluster, loss: Loss) -> Result<(), String> {
     // Two gateways reserve row ids at once.
     let mut rivals = [2, 3].map(connect);
     must(&mut client, "INSERT INTO plain VALUES (0)").await?;
-    for answer in join_all(rivals.iter_mut().map(|rival| must(rival, "INSERT INTO plain VALUES (0)"))).await {
-        answer?;
+    for response in join_all(rivals.iter_mut().map(|rival| must(rival, "INSERT INTO plain VALUES (0)"))).await
+    {
+        response?;
     }
     expect(&mut client, "SELECT count(*) FROM plain", 3).await?;
 
@@ -125,16 +126,16 @@ fn lose(cluster: &Cluster, loss: Loss, kept: u64) {
 async fn draw(client: &mut Client) -> Result<Vec<(&'static str, i64)>, String> {
     let mut drawn = Vec::new();
     for table in NUMBERED {
-        let answer = must(client, &format!("INSERT INTO {table} DEFAULT VALUES RETURNING id")).await?;
-        drawn.push((table, answer.numbers()[0]));
+        let response = must(client, &format!("INSERT INTO {table} DEFAULT VALUES RETURNING id")).await?;
+        drawn.push((table, response.numbers()[0]));
     }
     Ok(drawn)
 }
 
-async fn must(client: &mut Client, sql: &str) -> Result<Answer, String> {
+async fn must(client: &mut Client, sql: &str) -> Result<Response, String> {
     match client.run(sql, None).await {
-        Answer::Failed(state) => Err(format!("{sql} fails with {state}")),
-        done @ Answer::Done(_) => Ok(done),
+        Response::Failed(state) => Err(format!("{sql} fails with {state}")),
+        done @ Response::Done(_) => Ok(done),
     }
 }
 

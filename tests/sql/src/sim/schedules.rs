@@ -6,20 +6,20 @@ use std::time::Duration;
 use futures_util::future::{join, select};
 use sql_catalog::keys;
 
-use super::client::{Answer, Client, bind, execute, parse, start_gateway, sync};
+use super::client::{Client, Response, bind, execute, parse, start_gateway, sync};
 use super::store::{Cluster, data_prefix};
 use super::{maintain, stored};
 
 /// Runs statements that must succeed, and returns the rows of the last.
 pub(super) async fn rows(client: &mut Client, sql: &str) -> Vec<String> {
     match client.run(sql, None).await {
-        Answer::Done(lines) => lines.split_last().unwrap().1.to_vec(),
-        Answer::Failed(state) => panic!("{sql}: {state}"),
+        Response::Done(lines) => lines.split_last().unwrap().1.to_vec(),
+        Response::Failed(state) => panic!("{sql}: {state}"),
     }
 }
 
-pub(super) fn failed(state: &str) -> Answer {
-    Answer::Failed(state.into())
+pub(super) fn failed(state: &str) -> Response {
+    Response::Failed(state.into())
 }
 
 /// Runs a test with a client of each of two gateways, and then checks the indexes.

@@ -1,11 +1,11 @@
 //! Checks what the clients saw against a serial execution, by one gateway without faults.
 //!
 //! The transactions that have committed run in that order. Each other one must fit between two of them, at some moment
-//! between its first request and its last answer.
+//! between its first request and its last response.
 
 use std::collections::BTreeSet;
 
-use super::client::{Answer, Client, start_gateway};
+use super::client::{Client, Response, start_gateway};
 use super::store::Cluster;
 use super::workload::{SETUP, TEMPORARY, TICKET};
 
@@ -14,27 +14,27 @@ use super::workload::{SETUP, TEMPORARY, TICKET};
 pub struct Observed {
     pub statements: Vec<String>,
     /// They end early after a fault, or if the gateway has died.
-    pub answers: Vec<Answer>,
-    /// The latest timestamp at its first request, and at its last answer.
+    pub responses: Vec<Response>,
+    /// The latest timestamp at its first request, and at its last response.
     pub began: u64,
     pub ended: u64,
 }
 
 impl Observed {
-    /// Returns the answers before any fault.
-    fn certain(&self) -> &[Answer] {
-        let faults = self.answers.last().is_some_and(Answer::is_fault);
-        &self.answers[..self.answers.len() - usize::from(faults)]
+    /// Returns the responses before any fault.
+    fn certain(&self) -> &[Response] {
+        let faults = self.responses.last().is_some_and(Response::is_fault);
+        &self.responses[..self.responses.len() - usize::from(faults)]
     }
 
     /// Returns whether the client must reckon with a commit.
     fn may_have_committed(&self) -> bool {
-        match &self.answers[..] {
-            answers if answers.len() + 1 == self.statements.len() => {
-                !answers.last().is_some_and(Answer::is_fault)
+        match &self.responses[..] {
+            responses if responses.len() + 1 == self.statements.len() => {
+                !responses.last().is_some_and(Response::is_fault)
             }
-            answers if answers.len() != self.statements.len() => false,
-            [.., Answer::Failed(state)] => state == "08007",
+            responses if responses.len() != self.statements.len() => false,
+            [.., Response::Failed(state)] => state == "08007",
             _ => true,
         }
     }
@@ -46,7 +46,8 @@ impl Observed {
 
 /// Checks a history. `commits` are positions in it, with their timestamps.
 pub fn check(history: &[Observed], commits: &[(usize, u64)]) -> Result<(), String> {
-    if let Some(refused) = history.iter().find(|it| it.answers.contains(&Answer::Failed("0A000".into()))) {
+    if let Some(refused) = history.iter().find(|it| it.responses.contains(&Response::Failed("0A000".into())))
+    {
         return Err(format!("a statement is not supported: {refused:?}"));
     }
     let mut committed = BTreeSet::new();
@@ -77,12 +78,12 @@ async fn execute(
                 others.push(observed);
                 continue;
             }
-            let answers = answers(&mut client, &observed.statements[..observed.certain().len()]).await;
-            if answers == observed.certain() {
+            let responses = responses(&mut client, &observed.statements[..observed.certain().len()]).await;
+            if responses == observed.certain() {
                 continue;
             }
             if observed.ended < next {
-                return Err(format!("no state fits {observed:?}; the last one gives {answers:?}"));
+                return Err(format!("no state fits {observed:?}; the last one gives {responses:?}"));
             }
             others.push(observed);
         }
@@ -94,24 +95,24 @@ async fn execute(
         if !observed.may_have_committed() {
             return Err(format!("a transaction has committed although it failed: {observed:?}"));
         }
-        let answers = answers(&mut client, &observed.statements).await;
-        let is_late = observed.certain().len() == answers.len() && observed.ended < next;
-        if !answers.starts_with(observed.certain())
-            || matches!(answers.last(), Some(Answer::Failed(_)))
+        let responses = responses(&mut client, &observed.statements).await;
+        let is_late = observed.certain().len() == responses.len() && observed.ended < next;
+        if !responses.starts_with(observed.certain())
+            || matches!(responses.last(), Some(Response::Failed(_)))
             || is_late
         {
-            return Err(format!("commit {done} is {observed:?}, but in that order it gives {answers:?}"));
+            return Err(format!("commit {done} is {observed:?}, but in that order it gives {responses:?}"));
         }
     }
     Ok(())
 }
 
 /// Runs statements, and rolls back what they leave open.
-async fn answers(client: &mut Client, statements: &[String]) -> Vec<Answer> {
-    let mut answers = Vec::new();
+async fn responses(client: &mut Client, statements: &[String]) -> Vec<Response> {
+    let mut responses = Vec::new();
     for statement in statements {
-        answers.push(client.run(statement, Some(0)).await);
+        responses.push(client.run(statement, Some(0)).await);
     }
     client.run("ROLLBACK", None).await;
-    answers
+    responses
 }

@@ -176,7 +176,7 @@ impl Link {
         }
     }
 
-    /// Carries a request or an answer.
+    /// Carries a request or a response.
     async fn travel(&self) {
         let clock = &self.cluster.clock;
         clock.sleep(self.cluster.delay()).await;
@@ -310,7 +310,7 @@ impl Store for Link {
                 self.read(None, |state, _| state.outcomes[number].get_or_insert(Outcome::Rejected).clone());
             let outcome = outcome.await?;
             if self.cluster.fault(0.3) {
-                Err(error!(SYSTEM_ERROR, "the answer was lost"))
+                Err(error!(SYSTEM_ERROR, "the response was lost"))
             } else if self.cluster.fault(0.1) {
                 Ok(Outcome::Unknown(None))
             } else {
@@ -322,7 +322,7 @@ impl Store for Link {
     fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             self.read(None, |state, _| state.data.barrier = state.data.barrier.max(barrier)).await?;
-            if self.cluster.fault(0.01) { Err(error!(SYSTEM_ERROR, "the answer was lost")) } else { Ok(()) }
+            if self.cluster.fault(0.01) { Err(error!(SYSTEM_ERROR, "the response was lost")) } else { Ok(()) }
         })
     }
 

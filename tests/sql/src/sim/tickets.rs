@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Draw {
     pub values: Vec<i64>,
-    /// From its request to its answer.
+    /// From its request to its response.
     pub time: Range<Duration>,
 }
 

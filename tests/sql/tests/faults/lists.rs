@@ -72,9 +72,9 @@ async fn transact(
             client.run("BEGIN").await?;
         }
         for key in keys {
-            let answer =
+            let response =
                 client.run(&format!("SELECT unnest(list) FROM {} WHERE key = '{key}'", &key[..2])).await?;
-            reads.insert(key, answer.lines().iter().map(|id| id.parse().unwrap()).collect());
+            reads.insert(key, response.lines().iter().map(|id| id.parse().unwrap()).collect());
         }
         for key in &appends {
             let insert = format!("INSERT INTO {} AS t VALUES ('{key}', '{{{began}}}')", &key[..2]);

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use sql_tests::{Answer, Connection, Gateway, Protocol};
+use sql_tests::{Connection, Gateway, Protocol, Response};
 use testing::{Cluster, NodeProcess, Options, Signal, wait_until, wait_within};
 
 const CLIENTS: usize = 8;
@@ -140,15 +140,15 @@ impl Client {
         !self.shared.stop.load(SeqCst)
     }
 
-    async fn run(&mut self, sql: &str) -> Result<Answer, Failed> {
+    async fn run(&mut self, sql: &str) -> Result<Response, Failed> {
         let mut connection = match self.open.take() {
             Some(connection) => connection,
             None => connect(Arc::clone(&self.shared), self.gateway).await,
         };
-        let answer = connection.send(sql, Protocol::Simple).await.map_err(|_| Failed::Perhaps)?;
-        let Some(failure) = &answer.failure else {
+        let response = connection.send(sql, Protocol::Simple).await.map_err(|_| Failed::Perhaps)?;
+        let Some(failure) = &response.failure else {
             self.open = Some(connection);
-            return Ok(answer);
+            return Ok(response);
         };
         // Closing the connection rolls back.
         match &*failure.state {

@@ -50,7 +50,7 @@ async fn errors_have_the_fields_that_clients_act_on() {
     let mut differences = Vec::new();
     for sql in BY_ROUTINE.iter().chain(OTHERS) {
         let [expected, got] =
-            pair.answers(sql, Protocol::Simple).await.map(|answer| answer.failure.expect(sql));
+            pair.responses(sql, Protocol::Simple).await.map(|response| response.failure.expect(sql));
         let routine = if BY_ROUTINE.contains(sql) { expected.routine.clone() } else { String::new() };
         let expected = Failure { routine, ..expected };
         if got != expected {

@@ -48,12 +48,12 @@ async fn each_type_is_the_same_as_text_and_binary() {
     for (ty, text) in samples.split(", ").map(|sample| sample.split_once(' ').unwrap()) {
         for (ty, text) in [(ty.to_owned(), text.to_owned()), (format!("{ty}[]"), format!("{{{text},NULL}}"))]
         {
-            let answer = connection
+            let response = connection
                 .send(&format!("SELECT '{text}'::{ty}"), sql_tests::Protocol::Binary)
                 .await
                 .unwrap();
             let binary = String::from_iter(
-                answer.rows[0][0].as_ref().unwrap().iter().map(|byte| format!("\\x{byte:02x}")),
+                response.rows[0][0].as_ref().unwrap().iter().map(|byte| format!("\\x{byte:02x}")),
             );
             let (short, long) = (&binary[..binary.len() - 4], format!("{binary}\\x41"));
             let mut request = encode(START);
@@ -85,15 +85,15 @@ async fn what_is_not_supported_is_refused_and_the_connection_lives_on() {
         (&["Query SET client_encoding = 'LATIN1'"], &["E ERROR 0A000", "Z I"]),
     ] {
         let request = [encode(START), encode_all(lines), encode("Query BEGIN")].concat();
-        let answers = after_start(converse(gateway.address, &request).await);
-        assert_eq!(answers, [refusal, &[r"C BEGIN\x00", "Z T"]].concat(), "{lines:?}");
+        let responses = after_start(converse(gateway.address, &request).await);
+        assert_eq!(responses, [refusal, &[r"C BEGIN\x00", "Z T"]].concat(), "{lines:?}");
     }
 }
 
 #[tokio::test]
 async fn encryption_is_declined_and_any_user_and_database_will_do() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
-    let (mut socket, mut answer) = (TcpStream::connect(gateway.address).await.unwrap(), Vec::new());
+    let (mut socket, mut response) = (TcpStream::connect(gateway.address).await.unwrap(), Vec::new());
     for request in [80_877_104_u32, 80_877_103] {
         socket.write_all(&script::message(b"", &request.to_be_bytes())).await.unwrap();
         assert_eq!(socket.read_u8().await.unwrap(), b'N');
@@ -104,8 +104,8 @@ async fn encryption_is_declined_and_any_user_and_database_will_do() {
     for byte in encode_all(&lines) {
         socket.write_u8(byte).await.unwrap();
     }
-    socket.read_to_end(&mut answer).await.unwrap();
-    assert_eq!(after_start(decode(&answer))[1], r"D \x00\x01\x00\x00\x00\x06\xc3\xa9shop");
+    socket.read_to_end(&mut response).await.unwrap();
+    assert_eq!(after_start(decode(&response))[1], r"D \x00\x01\x00\x00\x00\x06\xc3\xa9shop");
 }
 
 #[tokio::test]
@@ -113,8 +113,8 @@ async fn application_name_may_be_in_another_encoding() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let request =
         [encode(r"Start 3.0 | user=a | application_name=caf\xe9"), script::message(b"X", &[])].concat();
-    let answers = converse(gateway.address, &request).await;
-    assert!(answers.last().is_some_and(|last| last.starts_with('Z')), "{answers:?}");
+    let responses = converse(gateway.address, &request).await;
+    assert!(responses.last().is_some_and(|last| last.starts_with('Z')), "{responses:?}");
 }
 
 #[tokio::test]
@@ -131,8 +131,8 @@ async fn bad_first_messages_are_refused() {
         ("Start 3.0 | user=a | client_encoding=LATIN1", "0A000"),
         ("Start 3.0 | user=a | replication=database", "0A000"),
     ] {
-        let answers = converse(gateway.address, &encode(line)).await;
-        assert_eq!(answers.last(), Some(&format!("E FATAL {state}")), "{line}");
+        let responses = converse(gateway.address, &encode(line)).await;
+        assert_eq!(responses.last(), Some(&format!("E FATAL {state}")), "{line}");
     }
 }
 
@@ -162,7 +162,7 @@ async fn damaged_messages_never_end_a_connection_without_a_word() {
             }
         }
     }
-    let answers = after_start(converse(gateway.address, &request).await);
-    assert_eq!(answers.iter().filter(|line| *line == "Z I").count(), batches);
-    assert!(!answers.contains(&"E ERROR XX000".to_owned()));
+    let responses = after_start(converse(gateway.address, &request).await);
+    assert_eq!(responses.iter().filter(|line| *line == "Z I").count(), batches);
+    assert!(!responses.contains(&"E ERROR XX000".to_owned()));
 }

@@ -1,4 +1,4 @@
-//! Turns the lines of a script into messages, and the answers into lines.
+//! Turns the lines of a script into messages, and the responses into lines.
 
 use std::net::SocketAddr;
 
@@ -82,22 +82,22 @@ pub fn encode_all(lines: &[&str]) -> Vec<u8> {
     lines.iter().flat_map(|line| encode(line)).collect()
 }
 
-/// Sends bytes on a new connection, and returns all answers until the server hangs up.
+/// Sends bytes on a new connection, and returns all responses until the server hangs up.
 pub async fn converse(address: SocketAddr, request: &[u8]) -> Vec<String> {
-    let (mut socket, mut answer) = (TcpStream::connect(address).await.unwrap(), Vec::new());
+    let (mut socket, mut response) = (TcpStream::connect(address).await.unwrap(), Vec::new());
     socket.write_all(request).await.unwrap();
     socket.shutdown().await.unwrap();
     // A server that leaves bytes unread resets the connection.
-    let _ = socket.read_to_end(&mut answer).await;
-    decode(&answer)
+    let _ = socket.read_to_end(&mut response).await;
+    decode(&response)
 }
 
 /// Returns a line for each message, without what differs between any two servers.
-pub fn decode(mut answer: &[u8]) -> Vec<String> {
+pub fn decode(mut response: &[u8]) -> Vec<String> {
     let mut lines = Vec::new();
-    while answer.len() >= 5 {
-        let (kind, length) = (answer.get_u8(), answer.get_u32() as usize - 4);
-        let mut body = answer.split_off(..length).expect("a message is cut off");
+    while response.len() >= 5 {
+        let (kind, length) = (response.get_u8(), response.get_u32() as usize - 4);
+        let mut body = response.split_off(..length).expect("a message is cut off");
         let text = match kind {
             // Its place among the settings is free.
             b'K' => continue,

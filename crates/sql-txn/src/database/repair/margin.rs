@@ -34,8 +34,8 @@ impl Margin {
     /// Returns the position of a counter after its jump, which also stays short of those `limits` that lie ahead.
     pub fn after(self, series: Series, last: Option<i64>, limits: &[i64]) -> Option<i64> {
         let usual = LIMITS.map(|limit| limit * series.increment.signum());
-        let rooms = usual.iter().chain(limits).map(|limit| series.values_until(last, *limit));
-        let least = rooms.filter(|room| *room > 0).fold(series.left(last), i64::min) / SHARE;
+        let distances = usual.iter().chain(limits).map(|limit| series.values_until(last, *limit));
+        let least = distances.filter(|distance| *distance > 0).fold(series.left(last), i64::min) / SHARE;
         series.skip(last, least + self.salt.rem_euclid(least + 1))
     }
 
