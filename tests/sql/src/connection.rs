@@ -3,11 +3,14 @@
 use std::io;
 use std::net::SocketAddr;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use postgres_protocol::IsNull;
 use postgres_protocol::message::frontend;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+use crate::response::split_message;
+use crate::{Column, Response};
 
 /// How a statement is sent, and its rows come back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,70 +21,6 @@ pub enum Protocol {
     Text,
     /// The same, with binary rows.
     Binary,
-}
-
-/// A column of a response.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Column {
-    /// The name.
-    pub name: String,
-    /// The oid of its type, or 0 if a user created that, because such oids differ between servers.
-    pub ty: u32,
-    /// The modifier of its type.
-    pub modifier: i32,
-}
-
-/// An error that a server sent.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Failure {
-    /// The SQLSTATE.
-    pub state: String,
-    /// The message.
-    pub message: String,
-    /// The detail.
-    pub detail: String,
-    /// Where in the data of `COPY` it is.
-    pub context: String,
-    /// Where in the statement it is, in characters from 1.
-    pub position: String,
-    /// The schema, the table, the column and the constraint that it is about.
-    pub names: [String; 4],
-    /// The function of the server that has reported it.
-    pub routine: String,
-}
-
-/// Everything up to `ReadyForQuery`.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Response {
-    /// The columns of the last result.
-    pub columns: Vec<Column>,
-    /// The rows of all results. One of `COPY` has a single value.
-    pub rows: Vec<Vec<Option<Bytes>>>,
-    /// The command tags.
-    pub tags: Vec<String>,
-    /// The error.
-    pub failure: Option<Failure>,
-    /// `I` outside a transaction block, `T` inside, and `E` in one that has failed.
-    pub status: char,
-}
-
-impl Response {
-    /// Returns the SQLSTATE of the error, if there was one.
-    #[must_use]
-    pub fn state(&self) -> Option<&str> {
-        self.failure.as_ref().map(|failure| &*failure.state)
-    }
-
-    /// Returns the rows as psql's unaligned format has them, but with `NULL` spelled out.
-    #[must_use]
-    pub fn lines(&self) -> Vec<String> {
-        let cell = |cell: &Option<Bytes>| match cell.as_deref().map(|bytes| (bytes, str::from_utf8(bytes))) {
-            None => "NULL".to_owned(),
-            Some((_, Ok(text))) if !text.contains('\0') => text.to_owned(),
-            Some((bytes, _)) => bytes.escape_ascii().to_string(),
-        };
-        self.rows.iter().map(|row| row.iter().map(cell).collect::<Vec<_>>().join("|")).collect()
-    }
 }
 
 /// A connection to PostgreSQL or to kv-sql.
@@ -180,72 +119,30 @@ impl Connection {
         self.socket.write_all(request).await?;
         let mut response = Response::default();
         loop {
-            let (kind, mut body) = match self.message().await {
+            let (kind, body) = match self.message().await {
                 Err(_) if response.failure.is_some() => return Ok(response),
                 message => message?,
             };
             match kind {
-                b'T' => response.columns = (0..body.get_u16()).map(|_| column(&mut body)).collect(),
-                b'D' => response.rows.push((0..body.get_u16()).map(|_| cell(&mut body)).collect()),
-                b'd' => response.rows.push(vec![Some(body)]),
                 b'K' => self.key = body,
                 b'R' if body != [0; 4][..] => return Err(io::Error::other("the server asks for a password")),
-                b'C' => response.tags.push(string(&mut body)),
-                b'E' => response.failure = Some(failure(body)),
-                b'Z' => return Ok(Response { status: body.get_u8().into(), ..response }),
-                _ => {}
+                _ => response.add(kind, body),
+            }
+            if kind == b'Z' {
+                return Ok(response);
             }
         }
     }
 
     async fn message(&mut self) -> io::Result<(u8, Bytes)> {
         loop {
-            let length = self.received.get(1..5).map(|mut length| length.get_u32() as usize);
-            if let Some(length) = length.filter(|length| self.received.len() > *length) {
-                let message = self.received.split_to(1 + length).freeze();
-                return Ok((message[0], message.slice(5..)));
+            if let Some(message) = split_message(&mut self.received) {
+                return Ok(message);
             }
             self.received.reserve(8192);
             if self.socket.read_buf(&mut self.received).await? == 0 {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server hung up"));
             }
-        }
-    }
-}
-
-fn string(body: &mut Bytes) -> String {
-    let text = body.split_to(body.iter().position(|byte| *byte == 0).unwrap());
-    body.advance(1);
-    String::from_utf8_lossy(&text).into_owned()
-}
-
-fn column(body: &mut Bytes) -> Column {
-    let name = string(body);
-    let (_table, _number) = (body.get_u32(), body.get_i16());
-    let (ty, _length, modifier, _format) = (body.get_u32(), body.get_i16(), body.get_i32(), body.get_i16());
-    Column { name, ty: if ty < 16_384 { ty } else { 0 }, modifier }
-}
-
-fn cell(body: &mut Bytes) -> Option<Bytes> {
-    usize::try_from(body.get_i32()).ok().map(|length| body.split_to(length))
-}
-
-fn failure(mut body: Bytes) -> Failure {
-    let mut failure = Failure::default();
-    loop {
-        match body.get_u8() {
-            0 => return failure,
-            b'C' => failure.state = string(&mut body),
-            b'M' => failure.message = string(&mut body),
-            b'D' => failure.detail = string(&mut body),
-            b'W' => failure.context = string(&mut body),
-            b'P' => failure.position = string(&mut body),
-            b's' => failure.names[0] = string(&mut body),
-            b't' => failure.names[1] = string(&mut body),
-            b'c' => failure.names[2] = string(&mut body),
-            b'n' => failure.names[3] = string(&mut body),
-            b'R' => failure.routine = string(&mut body),
-            _ => drop(string(&mut body)),
         }
     }
 }

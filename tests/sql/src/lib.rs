@@ -9,10 +9,13 @@ mod gateway;
 pub mod generate;
 mod oracle;
 mod postgres;
+pub mod recording;
+mod response;
 pub mod script;
 pub mod sim;
 
-pub use connection::{Column, Connection, Failure, Protocol, Response};
+pub use connection::{Connection, Protocol};
 pub use gateway::{Gateway, kv_sql};
 pub use oracle::{Oracle, Pair};
 pub use postgres::{Postgres, program};
+pub use response::{Column, Failure, Response};

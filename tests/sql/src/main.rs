@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
-use sql_tests::{Oracle, Protocol, bench, corpus, generate, script, sim};
+use sql_tests::{Oracle, Postgres, Protocol, bench, corpus, generate, recording, script, sim};
 
 /// The failures of one file of the corpus that are shown.
 const SHOWN: usize = 10;
@@ -38,6 +38,11 @@ enum Command {
         /// A .test or .test.gz file, or a folder with such files.
         path: PathBuf,
     },
+    /// Records PostgreSQL's responses beside scripts, for "dev/sql test".
+    Record {
+        /// The scripts. The default is all scripts in tests/sql/cases.
+        files: Vec<PathBuf>,
+    },
     /// Simulates three gateways under faults, and checks them against a serial execution. It needs no servers.
     Simulate {
         /// The first seed.
@@ -64,6 +69,10 @@ async fn main() -> ExitCode {
         }
         Command::Generate { first, seeds } => generate(first, seeds).await,
         Command::Corpus { path } => corpus(&path).await,
+        Command::Record { files } => {
+            record(if files.is_empty() { script::all() } else { files }).await;
+            true
+        }
         Command::Simulate { first, seeds, mutant } => simulate(first, seeds, mutant),
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -78,6 +87,13 @@ async fn compare(files: &[PathBuf], protocol: Protocol) -> bool {
     }
     println!("{total} differences");
     total == 0
+}
+
+async fn record(scripts: Vec<PathBuf>) {
+    let postgres = Postgres::start().await;
+    for script in scripts {
+        recording::update(&postgres, &script).await;
+    }
 }
 
 async fn generate(first: u64, seeds: u64) -> bool {

@@ -30,21 +30,22 @@ impl Oracle {
     pub async fn fresh(&self) -> Pair {
         let mut pair =
             Pair { postgres: self.postgres.connect().await, gateway: self.gateway.connect().await };
-        let schemas = "SELECT quote_ident(nspname) FROM pg_namespace \
-            WHERE left(nspname, 3) <> 'pg_' AND nspname <> 'information_schema'";
-        for connection in [&mut pair.postgres, &mut pair.gateway] {
-            for schema in connection.rows(schemas).await {
-                connection.rows(&format!("DROP SCHEMA {schema} CASCADE")).await;
-            }
-            connection.rows("CREATE SCHEMA public").await;
-            for role in connection.rows("SELECT quote_ident(rolname) FROM pg_roles WHERE oid >= 16384").await
-            {
-                connection
-                    .rows(&format!("REVOKE ALL ON DATABASE postgres FROM {role}; DROP ROLE {role}"))
-                    .await;
-            }
-        }
+        empty_database(&mut pair.postgres).await;
+        empty_database(&mut pair.gateway).await;
         pair
+    }
+}
+
+/// Drops all schemas and roles, and creates the schema `public` again.
+pub(crate) async fn empty_database(connection: &mut Connection) {
+    let schemas = "SELECT quote_ident(nspname) FROM pg_namespace \
+        WHERE left(nspname, 3) <> 'pg_' AND nspname <> 'information_schema'";
+    for schema in connection.rows(schemas).await {
+        connection.rows(&format!("DROP SCHEMA {schema} CASCADE")).await;
+    }
+    connection.rows("CREATE SCHEMA public").await;
+    for role in connection.rows("SELECT quote_ident(rolname) FROM pg_roles WHERE oid >= 16384").await {
+        connection.rows(&format!("REVOKE ALL ON DATABASE postgres FROM {role}; DROP ROLE {role}")).await;
     }
 }
 
@@ -97,12 +98,12 @@ impl Pair {
     }
 }
 
-fn has_inner_query(sql: &str) -> bool {
+pub(crate) fn has_inner_query(sql: &str) -> bool {
     sql.contains("(SELECT ") || sql.contains(" UNION ")
 }
 
 /// Returns whether the statement has an `ORDER BY` outside parentheses, or fetches from a cursor.
-fn is_ordered(sql: &str) -> bool {
+pub(crate) fn is_ordered(sql: &str) -> bool {
     let mut depth = 0;
     let outside = sql.chars().filter(|letter| {
         depth += i32::from(*letter == '(') - i32::from(*letter == ')');

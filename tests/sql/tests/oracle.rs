@@ -2,18 +2,24 @@
 
 use std::path::Path;
 
-use sql_tests::{Oracle, Protocol, corpus, generate, script};
+use sql_tests::{Oracle, Postgres, Protocol, corpus, generate, recording, script};
 
 #[tokio::test]
 async fn scripts_agree() {
-    let mut files = Vec::from_iter(Path::new("cases").read_dir().unwrap().map(|file| file.unwrap().path()));
-    files.sort();
-    assert!(!files.is_empty());
     let (oracle, mut differences) = (Oracle::start().await, Vec::new());
-    for file in files {
+    for file in script::all() {
         differences.extend(script::run(&oracle, &file, Protocol::Simple).await);
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[tokio::test]
+async fn recordings_are_what_postgresql_returns() {
+    let (postgres, mut differences) = (Postgres::start().await, Vec::new());
+    for file in script::all() {
+        differences.extend(recording::check_postgres(&postgres, &file).await);
+    }
+    assert!(differences.is_empty(), "{}\nRun dev/sql record.", differences.join("\n"));
 }
 
 /// The other scripts have results with the ids of objects, which differ between any two databases.

@@ -17,6 +17,12 @@ use sql_types::{Budget, Error, Result, error};
 use tokio_postgres::fallible_iterator::FallibleIterator;
 
 use super::store::{Cluster, Link};
+use crate::response::split_message;
+
+/// The time at which every run starts: noon on 15 June 2026, in microseconds since 2000.
+const START: i64 = 834_840_000_000_000;
+/// How long a statement computes between two yields, for a client that [has timeouts](Client::postgres).
+const TURN: Duration = Duration::from_millis(1);
 
 /// What a client is told about a statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,24 +68,38 @@ struct Socket {
     cancel: Mutex<Option<Duration>>,
     /// How long the next statement may run.
     next_cancel: Mutex<Option<Duration>>,
+    /// Whether computing takes time, and `statement_timeout` applies.
+    has_timeouts: bool,
 }
 
 impl Client {
     pub fn connect(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
+        let login = Login { user: "sim".into(), database: "sim".into(), ..Login::default() };
+        Self::new(cluster, gateway, login, false)
+    }
+
+    /// Connects with the same login as [`crate::Connection::open`]. The statements of this client can time out.
+    pub fn postgres(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
+        let login = Login {
+            user: "postgres".into(),
+            database: "postgres".into(),
+            is_superuser: true,
+            settings: vec![("TimeZone".into(), "UTC".into())],
+            process_id: 1,
+            ..Login::default()
+        };
+        Self::new(cluster, gateway, login, true)
+    }
+
+    fn new(cluster: &Cluster, gateway: &Arc<Gateway>, login: Login, has_timeouts: bool) -> Self {
         let socket = Arc::new(Socket {
             cluster: cluster.clone(),
             received: Mutex::default(),
             cancel: Mutex::default(),
             next_cancel: Mutex::default(),
+            has_timeouts,
         });
-        let seed = cluster.state().random.random();
-        let login = Login {
-            user: "sim".into(),
-            database: "sim".into(),
-            role: sql_catalog::SUPERUSER,
-            seed,
-            ..Login::default()
-        };
+        let login = Login { role: sql_catalog::SUPERUSER, seed: cluster.state().random.random(), ..login };
         Self {
             session: Session::new(gateway.clone(), socket.clone(), login).unwrap(),
             socket,
@@ -128,6 +148,26 @@ impl Client {
 
     /// Like [`Client::run`], for any requests.
     pub async fn send(&mut self, requests: Vec<Request>, transaction: Option<usize>) -> Response {
+        self.handle(requests, transaction).await;
+        decode(&mut self.socket.received.lock().unwrap())
+    }
+
+    /// Sends requests, and returns the response in full, as [`crate::Connection::exchange`] does.
+    pub async fn exchange(&mut self, requests: Vec<Request>) -> crate::Response {
+        self.handle(requests, None).await;
+        let mut response = crate::Response::default();
+        while let Some((kind, body)) = split_message(&mut self.socket.received.lock().unwrap()) {
+            response.add(kind, body);
+        }
+        response
+    }
+
+    /// Runs statements in the simple protocol, and returns the response in full.
+    pub async fn query(&mut self, sql: &str) -> crate::Response {
+        self.exchange(vec![Request::query(sql)]).await
+    }
+
+    async fn handle(&mut self, requests: Vec<Request>, transaction: Option<usize>) {
         let (mut requests, cluster) = (requests.into_iter().peekable(), &self.socket.cluster);
         while let Some(mut request) = requests.next() {
             request.precedes_sync = requests.peek().is_some_and(|next| next.kind == b'S');
@@ -140,7 +180,6 @@ impl Client {
             });
             handled.await.expect("the session goes on");
         }
-        decode(&mut self.socket.received.lock().unwrap())
     }
 }
 
@@ -197,7 +236,7 @@ fn decode(received: &mut BytesMut) -> Response {
 
 impl sql_session::Client for Socket {
     fn now(&self) -> Timestamp {
-        Timestamp(self.cluster.clock.now().as_micros().try_into().unwrap())
+        Timestamp(START + i64::try_from(self.cluster.clock.now().as_micros()).unwrap())
     }
 
     fn poll_send(&self, _: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
@@ -205,13 +244,18 @@ impl sql_session::Client for Socket {
         Poll::Ready(Ok(bytes.len()))
     }
 
-    fn start_statement(&self, _: Option<Duration>) {
+    fn start_statement(&self, timeout: Option<Duration>) {
         let at_random = || self.cluster.fault(0.02).then(|| self.cluster.up_to(20));
         let after = self.next_cancel.lock().unwrap().take().or_else(at_random);
+        let after = after.or(timeout.filter(|_| self.has_timeouts));
         *self.cancel.lock().unwrap() = after.map(|after| self.cluster.clock.now() + after);
     }
 
-    fn lift_timeout(&self) {}
+    fn lift_timeout(&self) {
+        if self.has_timeouts {
+            *self.cancel.lock().unwrap() = None;
+        }
+    }
 
     fn is_stopping(&self) -> bool {
         false
@@ -227,7 +271,7 @@ impl sql_session::Client for Socket {
     }
 
     fn check_interrupt(&self) -> Result<()> {
-        // No time passes while a statement computes.
+        // No time passes between two yields.
         Ok(())
     }
 
@@ -241,6 +285,9 @@ impl sql_session::Client for Socket {
     }
 
     fn yield_now(&self) -> Pause {
+        if self.has_timeouts {
+            return self.sleep(TURN);
+        }
         let mut has_yielded = false;
         Box::pin(poll_fn(move |context| {
             if std::mem::replace(&mut has_yielded, true) {

@@ -10,6 +10,7 @@ mod clock;
 mod data;
 #[cfg(test)]
 mod full_disk;
+mod in_process;
 mod reads;
 mod recovery;
 #[cfg(test)]
@@ -35,6 +36,7 @@ use sql_txn::{Database, Limits};
 
 pub use bug::Bug;
 use client::{Client, Response, start_gateway};
+pub(crate) use in_process::run_in_process;
 pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;

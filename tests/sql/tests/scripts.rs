@@ -1,0 +1,28 @@
+//! Runs each script in `cases` as a test of its own, in this process, against the recorded responses of PostgreSQL.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::thread;
+
+use libtest_mimic::{Arguments, Failed, Trial};
+use sql_tests::{recording, script};
+
+/// The stack of a thread of kv-sql, which deeply nested statements need.
+const STACK_BYTES: usize = 64 << 20;
+
+fn main() -> ExitCode {
+    let trial = |script: PathBuf| {
+        let name = script.file_stem().unwrap().to_string_lossy().into_owned();
+        Trial::test(name, || check(script))
+    };
+    libtest_mimic::run(&Arguments::from_args(), script::all().into_iter().map(trial).collect()).exit_code()
+}
+
+fn check(script: PathBuf) -> Result<(), Failed> {
+    let thread = thread::Builder::new().stack_size(STACK_BYTES);
+    let differences = thread.spawn(move || recording::check_in_process(&script))?.join();
+    let differences = differences.map_err(|_| "the script has panicked")?;
+    if differences.is_empty() { Ok(()) } else { Err(differences.join("\n").into()) }
+}
