@@ -9,7 +9,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::Node;
 use sql_catalog::{Catalog, ColumnId, Privileges, Requirement, View};
 use sql_functions::Environment;
-use sql_plan::{Expr, Relation, Var};
+use sql_ir::{Expr, Relation, Var};
 use sql_types::{Names, Oid, Reservation, Result, Type, bail};
 
 use crate::expr::{Fields, Parameters};

@@ -36,7 +36,7 @@ use std::sync::Arc;
 use pg_query::protobuf::Node;
 use sql_catalog::{Name, Table, View, ViewColumn, ViewSource};
 use sql_functions::Environment;
-use sql_plan::{Expr, Relation, Statement, ViewRules};
+use sql_ir::{Expr, Relation, Statement, ViewRules};
 use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
@@ -67,7 +67,7 @@ pub fn tables(statement: &Statement) -> Vec<Oid> {
         if let Relation::Table { table, .. } = relation {
             tables.push(table.id);
         }
-        pending.extend(walk::parts(relation).0);
+        pending.extend(relation.parts().0);
     }
     tables
 }

@@ -2,12 +2,11 @@
 
 use std::mem;
 
-use sql_plan::{CteId, Expr, Output, Relation, Statement, SubqueryId};
+use sql_ir::{CteId, Expr, Output, Relation, Statement, SubqueryId};
 use sql_types::Result;
 
 use crate::binder::{Binder, BoundSubquery};
 use crate::query::{Cte, Target, one_row};
-use crate::walk;
 
 impl Binder<'_> {
     pub(crate) fn finish(mut self, mut root: Relation, targets: Option<Vec<Target>>) -> Result<Statement> {
@@ -74,11 +73,11 @@ impl Linker {
             Relation::Cte { id, columns } if self.bound_ctes[id.0].is_inlined() => {
                 let (input, values) = self.take_cte(id.0);
                 let columns = columns.iter().copied().zip(values).collect();
-                *relation = Relation::Compute { input: Box::new(input), columns };
+                *relation = Relation::Project { input: Box::new(input), columns };
             }
             Relation::Cte { id, .. } => *id = self.keep_cte(id.0),
             _ => {
-                let (inputs, exprs) = walk::parts_mut(relation);
+                let (inputs, exprs) = relation.parts_mut();
                 inputs.into_iter().for_each(|input| self.relation(input));
                 exprs.into_iter().for_each(|value| self.expr(value));
             }

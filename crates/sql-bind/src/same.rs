@@ -5,10 +5,9 @@
 use std::mem::discriminant;
 use std::ops::Range;
 
-use sql_plan::{Aggregate, Expr, Relation, SortKey, SubqueryId, Var};
+use sql_ir::{Aggregate, Expr, Relation, SortKey, SubqueryId, Var};
 
 use crate::binder::Binder;
-use crate::walk;
 
 impl Binder<'_> {
     pub(crate) fn same(&self, left: &Expr, right: &Expr) -> bool {
@@ -112,7 +111,7 @@ impl Matcher<'_> {
             (Recursion { all: a, .. }, Recursion { all: b, .. }) => a == b,
             _ => discriminant(left) == discriminant(right),
         };
-        let (left, right) = (walk::parts(left), walk::parts(right));
+        let (left, right) = (left.parts(), right.parts());
         alike
             && pairwise(&left.1, &right.1, |a, b| self.expr(a, b))
             && pairwise(&left.0, &right.0, |a, b| self.relation(a, b))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pg_query::protobuf::{Alias, ColumnRef};
 use sql_functions::resolve;
-use sql_plan::{Aggregate, Expr, Var};
+use sql_ir::{Aggregate, Expr, Var};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
 
 use crate::binder::Binder;

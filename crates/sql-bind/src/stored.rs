@@ -6,7 +6,7 @@ use std::mem;
 use pg_query::protobuf::Node;
 use sql_catalog::{Action, Column, ColumnDefault, SUPERUSER, Table, Target};
 use sql_functions::cast::Coercion;
-use sql_plan::{Expr, RowRules, Var};
+use sql_ir::{Expr, RowRules, Var};
 use sql_types::{Error, Oid, Result, Type, Value, error};
 
 use crate::binder::Binder;

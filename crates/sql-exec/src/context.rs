@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use sql_functions::Environment;
-use sql_plan::{Evaluator, Plan, SubqueryId, Var};
+use sql_ir::{Evaluator, Plan, SubqueryId, Var};
 use sql_txn::{Mark, Transaction};
 use sql_types::{Budget, Result, Value};
 

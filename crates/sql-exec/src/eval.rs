@@ -1,11 +1,11 @@
 //! Evaluates expressions. Only the parts that lead to a subquery, a sequence or `pg_sleep` are evaluated here, because
-//! they may wait. The rest goes to [`sql_plan::Evaluator`], which is faster.
+//! they may wait. The rest goes to [`sql_ir::Evaluator`], which is faster.
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use sql_functions::Body;
-use sql_plan::{Expr, Junction, Plan};
+use sql_ir::{Expr, Junction, Plan};
 use sql_types::{Result, Value};
 
 use crate::Runtime;

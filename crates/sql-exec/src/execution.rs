@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_plan::Plan;
+use sql_ir::Plan;
 use sql_types::{Result, Value};
 
 use crate::context::{Context, Frame};

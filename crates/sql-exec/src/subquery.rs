@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sql_plan::{Expr, Junction, Operator, Subplan, Subquery, SubqueryId};
+use sql_ir::{Expr, Junction, Operator, Subplan, Subquery, SubqueryId};
 use sql_types::{Error, Reservation, Result, Value, bail};
 
 use crate::context::{Context, Row, size_of_row};

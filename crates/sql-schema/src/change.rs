@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sql_catalog::{Catalog, ColumnId, SearchPath, Table};
 use sql_exec::{Runtime, Sequences};
 use sql_functions::Environment;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_system::Namespace;
 use sql_txn::{Deferred, Transaction};
 use sql_types::{Budget, Error, Notice, Oid, Result, Severity, SqlState, Type, Value, bail};

@@ -8,7 +8,7 @@ use pg_query::protobuf::Node;
 use sql_catalog::{Catalog, Check, Column, ColumnDefault, Object, Table};
 use sql_functions::cast::Coercion;
 use sql_functions::{Body, Environment, SequenceCall, Volatility};
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Error, Oid, Result, Type, Value};
 
 use crate::change::Change;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use sql_catalog::{Catalog, Column};
 use sql_functions::Environment;
 use sql_functions::cast::Coercion;
-use sql_plan::{Application, Comparison, Expr, Var};
+use sql_ir::{Application, Comparison, Expr, Var};
 use sql_system::Namespace;
 use sql_types::datetime::TimeZone;
 use sql_types::text::{self, quote_identifier};

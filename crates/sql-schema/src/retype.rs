@@ -4,7 +4,7 @@ use pg_query::NodeEnum as N;
 use pg_query::protobuf::{ColumnDef, Node, NullTest, NullTestType};
 use sql_catalog::{Column, ColumnDefault, ColumnId, Object, Table};
 use sql_functions::cast::{Coercion, coercion};
-use sql_plan::{Expr, Var};
+use sql_ir::{Expr, Var};
 use sql_types::text::quote_identifier;
 use sql_types::{Error, Oid, Result, Scalar, Type, bail, error};
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sql_catalog::{ColumnId, Index, Table, keys};
 use sql_exec::maintain_view;
 use sql_functions::Environment;
-use sql_plan::{Expr, ViewRules};
+use sql_ir::{Expr, ViewRules};
 use sql_system::Namespace;
 use sql_txn::{Mark, Page, Span, Transaction};
 use sql_types::text::{self, quote_identifier};

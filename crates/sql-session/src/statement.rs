@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use pg_query::NodeEnum;
 use pg_query::protobuf::{Node, TransactionStmtKind};
 use sql_catalog::SearchPath;
-use sql_plan::{Plan, Statement};
+use sql_ir::{Plan, Statement};
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Reservation, Result, Type, error};
 
@@ -97,7 +97,7 @@ impl Bound {
     pub fn new(node: &Node, types: Option<&[Type]>, scope: &Scope) -> Result<Self> {
         let verb = Verb::of(node).ok_or_else(|| Error::unsupported("this kind of statement here"))?;
         let statement = sql_bind::statement(node, types, scope)?;
-        let column = |output: &sql_plan::Output| Column {
+        let column = |output: &sql_ir::Output| Column {
             name: output.name.clone(),
             ty: output.value.ty(),
             origin: output.origin.map_or((0, 0), |(table, column)| (table, column as i16)),
@@ -114,7 +114,7 @@ impl Bound {
             .iter()
             .flat_map(|columns| &**columns)
             .map(|column| size_of::<Column>() + column.name.len());
-        let bytes = size_of::<Planned>() + plan.size() + 2 * names.sum::<usize>();
+        let bytes = size_of::<Planned>() + plan.size + 2 * names.sum::<usize>();
         let typed = |(column, ty): (&Column, &Type)| Column { ty: *ty, ..column.clone() };
         let result =
             columns.as_ref().map(|columns| columns.iter().zip(&plan.result_types).map(typed).collect());

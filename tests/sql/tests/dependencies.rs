@@ -39,6 +39,14 @@ fn sessions_need_no_runtime() {
 }
 
 #[test]
+fn the_binder_the_planner_and_the_executor_do_not_know_each_other() {
+    let stages = ["sql-bind", "sql-plan", "sql-exec"];
+    for stage in stages {
+        assert_eq!(named(stage, &stages), [stage]);
+    }
+}
+
+#[test]
 fn the_gateway_ships_without_planted_bugs() {
     let has_bugs = |package| crates_of(package).iter().any(|(_, features)| features.contains("mutant"));
     assert!(has_bugs("sql-tests"));

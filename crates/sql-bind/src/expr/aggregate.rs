@@ -3,7 +3,7 @@
 use std::mem;
 
 use pg_query::protobuf::FuncCall;
-use sql_plan::{Aggregate, Application, Expr, SortKey, Var};
+use sql_ir::{Aggregate, Application, Expr, SortKey, Var};
 use sql_types::{Error, Result, bail};
 
 use super::Clause;

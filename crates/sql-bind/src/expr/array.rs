@@ -3,7 +3,7 @@
 use pg_query::NodeEnum;
 use pg_query::protobuf::{AArrayExpr, AIndices, Node};
 use sql_functions::cast::Coercion;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Error, Result, Type, Value, error};
 
 use super::Operand;

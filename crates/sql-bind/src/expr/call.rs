@@ -6,7 +6,7 @@ use sql_catalog::Name;
 use sql_functions::cast::Coercion;
 use sql_functions::resolve::{self, Resolved};
 use sql_functions::{Body, Volatility};
-use sql_plan::{Application, Expr};
+use sql_ir::{Application, Expr};
 use sql_types::{Error, Result, Scalar, SqlState, Type, Value, bail};
 
 use super::coerce::can_coerce;

@@ -4,7 +4,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::{CollateClause, TypeCast};
 use sql_functions::cast::{self, Coercion};
 use sql_functions::resolve;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Error, Result, Scalar, Type, Value, error};
 
 use super::Operand;

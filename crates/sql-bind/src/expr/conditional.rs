@@ -2,7 +2,7 @@
 
 use pg_query::protobuf::{CaseExpr, CoalesceExpr, MinMaxExpr, MinMaxOp};
 use sql_functions::cast::Coercion;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Result, Type, Value};
 
 use super::operator::are_numbers_of_one_kind;

@@ -3,7 +3,7 @@
 use pg_query::protobuf::AConst;
 use pg_query::protobuf::a_const::Val;
 use sql_catalog::{FIRST_USER_OID, Name, ViewSource};
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::datetime::Interval;
 use sql_types::{Error, Oid, Result, Scalar, Type, Value, text};
 

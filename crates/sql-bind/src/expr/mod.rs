@@ -19,7 +19,7 @@ mod window;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{BoolExpr, BoolExprType, Node};
-use sql_plan::{Expr, Var};
+use sql_ir::{Expr, Var};
 use sql_types::{Result, Type, Value};
 
 pub(crate) use self::clause::Clause;

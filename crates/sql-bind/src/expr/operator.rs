@@ -4,7 +4,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::{AExpr, AExprKind, Node, SubLinkType};
 use sql_functions::cast::Coercion;
 use sql_functions::resolve::{self, Resolved};
-use sql_plan::{Comparison, Expr};
+use sql_ir::{Comparison, Expr};
 use sql_types::{Error, Result, Scalar, Type};
 
 use super::{Operand, Shared, all, any, record};

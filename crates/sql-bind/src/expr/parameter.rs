@@ -1,7 +1,7 @@
 //! Parameters, whose types follow from their first use unless the client gives them.
 
 use pg_query::protobuf::ParamRef;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Result, Type, bail};
 
 /// The protocol counts parameters in 16 bits.

@@ -4,7 +4,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::{AExprKind, BoolTestType, BooleanTest, Node, NullTest, NullTestType};
 use sql_functions::cast::Coercion;
 use sql_functions::resolve;
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Error, Result, Type};
 
 use super::coerce::can_coerce;

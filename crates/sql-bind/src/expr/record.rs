@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{AIndices, Node, RowExpr};
-use sql_plan::{Expr, Subquery};
+use sql_ir::{Expr, Subquery};
 use sql_types::{Error, Result, Type};
 
 use super::Operand;

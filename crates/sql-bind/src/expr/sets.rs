@@ -1,7 +1,7 @@
 //! Functions that return sets, outside `FROM`. They become a lateral join, in which they advance side by side.
 
 use sql_functions::Volatility;
-use sql_plan::{Application, Expr, JoinKind, Relation, Var};
+use sql_ir::{Application, Expr, JoinKind, Relation, Var};
 use sql_types::{Result, bail};
 
 use crate::binder::{Binder, Role};

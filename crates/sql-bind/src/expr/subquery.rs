@@ -1,7 +1,7 @@
 //! Subqueries in expressions.
 
 use pg_query::protobuf::{Node, SubLink, SubLinkType};
-use sql_plan::{Expr, Subquery, SubqueryId};
+use sql_ir::{Expr, Subquery, SubqueryId};
 use sql_types::{Error, Result};
 
 use super::{Operand, Shared, not};

@@ -3,7 +3,7 @@
 use std::mem;
 
 use pg_query::protobuf::{FuncCall, Node, WindowDef};
-use sql_plan::{Expr, Ranking, Relation, SortKey, Var};
+use sql_ir::{Expr, Ranking, Relation, SortKey, Var};
 use sql_types::{Error, Result, Type, bail};
 
 use super::Clause;

@@ -2,7 +2,7 @@
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{Alias, Node, RangeSubselect};
-use sql_plan::{Expr, JoinKind, Relation};
+use sql_ir::{Expr, JoinKind, Relation};
 use sql_types::{Result, Type};
 
 use super::{Usage, compute, join};

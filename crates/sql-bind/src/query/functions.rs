@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{FuncCall, Node, RangeFunction};
-use sql_plan::{Expr, Relation, Var};
+use sql_ir::{Expr, Relation, Var};
 use sql_types::{Error, Result, Type};
 
 use super::from::alias_name;

@@ -5,7 +5,7 @@ use std::mem;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{CoercionForm, GroupingSetKind, Node};
-use sql_plan::{Expr, Relation, Var};
+use sql_ir::{Expr, Relation, Var};
 use sql_types::{Error, Result, Type};
 
 use super::Target;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pg_query::protobuf::{JoinExpr, JoinType};
-use sql_plan::{Expr, JoinKind, Relation};
+use sql_ir::{Expr, JoinKind, Relation};
 use sql_types::{Result, bail};
 
 use super::from::alias_name;

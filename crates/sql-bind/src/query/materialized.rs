@@ -7,14 +7,13 @@ use std::sync::Arc;
 
 use sql_catalog::{Column, ColumnId, Index, IndexKind, KeyColumn, Table, View, slots};
 use sql_functions::cast::Coercion;
-use sql_plan::{Aggregate, Comparison, Expr, Relation, Var, ViewRules};
+use sql_ir::{Aggregate, Comparison, Expr, Relation, Var, ViewRules};
 use sql_types::key::Direction;
 use sql_types::{Error, Numeric, Oid, Result, Scalar, Type, Value};
 
 use super::{Query, compute, filter, one_row};
 use crate::binder::{Binder, Role};
 use crate::expr::Operand;
-use crate::walk;
 
 fn refusal(what: &str) -> Error {
     Error::unsupported(format!("a materialized view with {what}")).with_hint(
@@ -37,14 +36,14 @@ fn cast(value: Expr, to: Type) -> Expr {
 /// Returns the grouping of a query, below all that readers do to its result. Without one, it returns the whole query.
 fn stored_part(relation: &mut Relation) -> &mut Relation {
     fn is_grouped(relation: &Relation) -> bool {
-        matches!(relation, Relation::Group { .. }) || walk::parts(relation).0.into_iter().any(is_grouped)
+        matches!(relation, Relation::Group { .. }) || relation.parts().0.into_iter().any(is_grouped)
     }
     if !is_grouped(relation) {
         return relation;
     }
     match relation {
         Relation::Filter { input, .. }
-        | Relation::Compute { input, .. }
+        | Relation::Project { input, .. }
         | Relation::Window { input, .. }
         | Relation::Distinct { input, .. }
         | Relation::Sort { input, .. }
@@ -54,7 +53,7 @@ fn stored_part(relation: &mut Relation) -> &mut Relation {
 }
 
 fn is_immutable(relation: &Relation) -> bool {
-    let (inputs, exprs) = walk::parts(relation);
+    let (inputs, exprs) = relation.parts();
     exprs.into_iter().all(Expr::is_immutable) && inputs.into_iter().all(is_immutable)
 }
 

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pg_query::protobuf::{Node, SelectStmt, SetOperation};
-use sql_plan::{Expr, JoinKind, Relation, Var};
+use sql_ir::{Expr, JoinKind, Relation, Var};
 use sql_types::{Error, Result, Type};
 
 pub(crate) use self::locking::Locks;
@@ -71,7 +71,7 @@ pub(crate) fn filter(input: Relation, condition: Option<Expr>) -> Relation {
 }
 
 pub(crate) fn compute(input: Relation, columns: Vec<(Var, Expr)>) -> Relation {
-    if columns.is_empty() { input } else { Relation::Compute { input: Box::new(input), columns } }
+    if columns.is_empty() { input } else { Relation::Project { input: Box::new(input), columns } }
 }
 
 pub(crate) fn join(kind: JoinKind, left: Relation, right: Relation, condition: Option<Expr>) -> Relation {

@@ -7,7 +7,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::a_const::Val;
 use pg_query::protobuf::{LimitOption, Node, SelectStmt, SortBy, SortByDir, SortByNulls};
 use sql_functions::Volatility;
-use sql_plan::{Expr, Relation, SortKey};
+use sql_ir::{Expr, Relation, SortKey};
 use sql_types::key::Direction;
 use sql_types::{Error, Result, Type};
 

@@ -3,7 +3,7 @@
 use pg_query::NodeEnum;
 use pg_query::protobuf::{FuncCall, RangeFunction};
 use sql_functions::cast::Coercion;
-use sql_plan::{Expr, Relation, Var};
+use sql_ir::{Expr, Relation, Var};
 use sql_types::{Error, Result, Type, Value, bail};
 
 use super::compute;

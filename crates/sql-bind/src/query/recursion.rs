@@ -5,7 +5,7 @@
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{CommonTableExpr, SelectStmt, SetOperation};
-use sql_plan::{CteId, Expr, JoinKind, Relation};
+use sql_ir::{CteId, Expr, JoinKind, Relation};
 use sql_types::{Error, Result, Type, bail};
 
 use super::{Cte, Query, Target, Usage};
@@ -83,7 +83,7 @@ fn is_linear(relation: &Relation, cte: CteId) -> bool {
     match relation {
         Relation::Cte { id, .. } => *id == cte,
         Relation::Filter { input, .. }
-        | Relation::Compute { input, .. }
+        | Relation::Project { input, .. }
         | Relation::Join { kind: JoinKind::Left, left: input, .. } => is_linear(input, cte),
         Relation::Join { kind: JoinKind::Inner, left, right, .. } => {
             is_linear(left, cte) || is_linear(right, cte)

@@ -4,7 +4,7 @@
 use std::mem;
 
 use pg_query::protobuf::{Node, SelectStmt};
-use sql_plan::Expr;
+use sql_ir::Expr;
 use sql_types::{Result, Type, Value, bail};
 
 use super::{MAX_TARGETS, Query, Target, Usage, filter, one_row};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pg_query::protobuf::{SelectStmt, SetOperation};
-use sql_plan::{Expr, Relation, SetOperator, Var};
+use sql_ir::{Expr, Relation, SetOperator, Var};
 use sql_types::{Result, Type};
 
 use super::select::{SelectList, check_width};

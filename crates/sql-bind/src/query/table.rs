@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pg_query::protobuf::RangeVar;
 use sql_catalog::{ColumnId, IndexKind, Kind, Name, Object, Privileges, Table, View, ViewSource};
-use sql_plan::{Expr, Relation, Var};
+use sql_ir::{Expr, Relation, Var};
 use sql_system::{Found, SystemTable};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
 

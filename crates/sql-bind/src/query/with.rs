@@ -4,7 +4,7 @@ use std::mem;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{CommonTableExpr, CteMaterialize, WithClause};
-use sql_plan::{CteId, Expr, Relation};
+use sql_ir::{CteId, Expr, Relation};
 use sql_types::{Error, Result, bail};
 
 use super::recursion::union_of;

@@ -6,7 +6,7 @@ use pg_query::NodeEnum;
 use pg_query::protobuf::{MultiAssignRef, Node, ResTarget, SubLinkType};
 use sql_catalog::{Column, ColumnDefault, ColumnId, Identity, Table};
 use sql_functions::cast::Coercion;
-use sql_plan::{Expr, Subquery};
+use sql_ir::{Expr, Subquery};
 use sql_types::{Error, Result, Type, error};
 
 use crate::binder::Binder;

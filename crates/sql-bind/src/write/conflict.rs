@@ -6,7 +6,7 @@ use pg_query::protobuf::{
     IndexElem, InferClause, OnConflictAction, OnConflictClause, SortByDir, SortByNulls,
 };
 use sql_catalog::{ColumnId, Index, IndexKind, Privileges, Table};
-use sql_plan::{ConflictAction, OnConflict};
+use sql_ir::{ConflictAction, OnConflict};
 use sql_types::{Error, Oid, Result, bail};
 
 use super::Destination;

@@ -4,7 +4,7 @@ use std::mem;
 
 use pg_query::protobuf::{InsertStmt, Node, OverridingKind, SelectStmt};
 use sql_catalog::{ColumnDefault, Table};
-use sql_plan::{Expr, Relation, WriteKind};
+use sql_ir::{Expr, Relation, WriteKind};
 use sql_types::{Error, Result, error};
 
 use super::BoundWrite;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use pg_query::protobuf::{DeleteStmt, Node, RangeVar, UpdateStmt};
 use sql_catalog::{Kind, Privileges, Table};
-use sql_plan::{Relation, Var, Write, WriteKind};
+use sql_ir::{Relation, Var, Write, WriteKind};
 use sql_system::Found;
 use sql_types::{Error, Oid, Result};
 

@@ -1,7 +1,7 @@
 //! `RETURNING`.
 
 use pg_query::protobuf::{ReturningClause, ReturningOptionKind};
-use sql_plan::{Expr, Var};
+use sql_ir::{Expr, Var};
 use sql_types::{Result, Type, Value};
 
 use super::Destination;

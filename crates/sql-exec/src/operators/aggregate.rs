@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use sql_functions::Body;
 use sql_functions::aggregate::Accumulator;
-use sql_plan::{Aggregate, Group};
+use sql_ir::{Aggregate, Group};
 use sql_types::{Error, Reservation, Result, Value};
 
 use super::Cursor;

@@ -1,6 +1,6 @@
 //! The operators that pass rows on one by one.
 
-use sql_plan::{Expr, Operator, Var};
+use sql_ir::{Expr, Operator, Var};
 use sql_types::{Result, Value, bail};
 
 use super::Cursor;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use sql_plan::Cache;
+use sql_ir::Materialize;
 use sql_types::{Reservation, Result, Value};
 
 use super::Cursor;
@@ -34,7 +34,7 @@ enum Reading {
     },
 }
 
-pub(super) async fn cache(cache: &Cache, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
+pub(super) async fn cache(cache: &Materialize, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
     if cursor.is_new() {
         let outer = cx.save(&cache.depends);
         let slot = &mut cx.shared.caches[cache.slot];
@@ -73,7 +73,7 @@ pub(super) async fn cache(cache: &Cache, cursor: &mut Cursor, cx: &mut Context<'
 }
 
 /// Returns the rows that match the probes.
-async fn bucket(cache: &Cache, cx: &mut Context<'_>) -> Result<Option<Arc<Vec<Row>>>> {
+async fn bucket(cache: &Materialize, cx: &mut Context<'_>) -> Result<Option<Arc<Vec<Row>>>> {
     if cx.shared.caches[cache.slot].contents.is_none() {
         cx.shared.caches[cache.slot].contents = Some(fill(cache, cx).await?);
     }
@@ -88,7 +88,7 @@ async fn bucket(cache: &Cache, cx: &mut Context<'_>) -> Result<Option<Arc<Vec<Ro
         .and_then(|contents| contents.buckets.get(&probe).cloned()))
 }
 
-async fn fill(cache: &Cache, cx: &mut Context<'_>) -> Result<Contents> {
+async fn fill(cache: &Materialize, cx: &mut Context<'_>) -> Result<Contents> {
     let mut contents = Contents { buckets: BTreeMap::new(), memory: cx.budget.reserve() };
     let mut input = Cursor::default();
     while cx.next(&cache.input, &mut input).await? {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use sql_plan::{Operator, Var};
+use sql_ir::{Operator, Var};
 use sql_types::{Reservation, Result, Value};
 
 use super::{Batch, Cursor};

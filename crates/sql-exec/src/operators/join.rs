@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use sql_plan::{FullJoin, Lookup, Operator, Var};
+use sql_ir::{FullJoin, Lookup, Operator, Var};
 use sql_types::{Reservation, Result, Value};
 
 use super::scan::{Stored, decode, point_key, read_keys};

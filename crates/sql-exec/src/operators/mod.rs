@@ -18,7 +18,7 @@ mod source;
 use std::any::Any;
 
 use futures_util::future::BoxFuture;
-use sql_plan::Operator;
+use sql_ir::Operator;
 use sql_types::{Error, Result};
 
 pub(crate) use self::cache::CacheSlot;
@@ -80,12 +80,12 @@ impl Context<'_> {
             Operator::Cte(id) => run!(source::cte, *id),
             Operator::Write { write, counts, returns } => run!(source::written, write, *counts, *returns),
             Operator::Filter { input, condition } => run!(basic::filter, input, condition),
-            Operator::Gate { input, condition } => run!(basic::gate, input, condition),
-            Operator::Compute { input, columns } => run!(basic::compute, input, columns),
+            Operator::OneTimeFilter { input, condition } => run!(basic::gate, input, condition),
+            Operator::Project { input, columns } => run!(basic::compute, input, columns),
             Operator::Limit { input, limit, offset, total } => {
                 run!(basic::limit, input, limit, offset, *total)
             }
-            Operator::Cache(cache) => run!(cache::cache, cache),
+            Operator::Materialize(cache) => run!(cache::cache, cache),
             Operator::Join { left, right, outer } => run!(join::nested_loop, left, right, outer),
             Operator::Lookup(lookup) => run!(join::lookup, lookup),
             Operator::FullJoin(join) => run!(join::full, join),
@@ -98,7 +98,7 @@ impl Context<'_> {
             }
             Operator::Distinct { input, keys } => run!(set::distinct, input, keys),
             Operator::Append(inputs) => run!(set::append, inputs),
-            Operator::Match { intersect, all, inputs, columns } => {
+            Operator::SetOp { intersect, all, inputs, columns } => {
                 run!(set::matches, *intersect, *all, inputs, columns)
             }
             Operator::Recursion { all, inputs, columns, previous } => {

@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use keys::prefix_end;
 use sql_catalog::KeyColumn;
 use sql_functions::cast::{Coercion, cast};
-use sql_plan::{Comparison, Constraint, Scan};
+use sql_ir::{Comparison, Constraint, Scan};
 use sql_txn::Span;
 use sql_types::datetime::{DAY, Timestamp};
 use sql_types::key::{self, Direction};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use sql_plan::{Operator, Var};
+use sql_ir::{Operator, Var};
 use sql_types::{Reservation, Result};
 
 use super::Cursor;

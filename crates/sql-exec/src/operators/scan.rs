@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use sql_catalog::keys;
-use sql_plan::Scan;
+use sql_ir::Scan;
 use sql_txn::Span;
 use sql_types::{Error, Reservation, Result, Value, key};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sql_plan::{Expr, Operator, Var};
+use sql_ir::{Expr, Operator, Var};
 use sql_types::{Reservation, Result};
 
 use super::Cursor;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, btree_map};
 
-use sql_plan::{Expr, Operator, Ranking, SortKey, Var};
+use sql_ir::{Expr, Operator, Ranking, SortKey, Var};
 use sql_types::{Reservation, Result, Value};
 
 use super::Cursor;

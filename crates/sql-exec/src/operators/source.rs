@@ -1,7 +1,7 @@
 //! The rows that do not come from a scan.
 
 use sql_functions::{Body, Rows};
-use sql_plan::{CteId, Expr, Operator, Var, Write};
+use sql_ir::{CteId, Expr, Operator, Var, Write};
 use sql_system::SystemTable;
 use sql_types::{Error, Reservation, Result, Value};
 

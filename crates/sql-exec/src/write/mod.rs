@@ -13,7 +13,7 @@ mod views;
 mod violation;
 
 use sql_catalog::{ColumnId, Table};
-use sql_plan::{Expr, Operator, Plan, RowRules, Var, Write, WriteKind};
+use sql_ir::{Expr, Operator, Plan, RowRules, Var, Write, WriteKind};
 use sql_types::{Error, Reservation, Result, Value};
 
 use crate::context::Context;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sql_catalog::{Index, Table, keys};
-use sql_plan::OnConflict;
+use sql_ir::OnConflict;
 use sql_types::{Error, Result, Value, error};
 
 use super::changer::{Change, Changer, Row};

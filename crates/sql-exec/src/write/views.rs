@@ -1,7 +1,7 @@
 //! Changes materialized views along with their table.
 
 use sql_functions::Environment;
-use sql_plan::ViewRules;
+use sql_ir::ViewRules;
 use sql_txn::Transaction;
 use sql_types::{Result, Value};
 

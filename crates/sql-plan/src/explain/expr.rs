@@ -4,7 +4,7 @@ use sql_types::text::{self, quote_literal};
 use sql_types::{Type, Value};
 
 use super::Printer;
-use crate::{Comparison, Expr, SortKey, Subquery, Var};
+use sql_ir::{Comparison, Expr, SortKey, Subquery, Var};
 
 impl Printer<'_> {
     pub(super) fn value(&self, value: &Value, ty: Type) -> String {

@@ -5,8 +5,8 @@ use sql_types::Value;
 use sql_types::text::quote_identifier;
 
 use super::Printer;
-use crate::Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual};
-use crate::{Constraint, Evaluator, Expr, Operator, Scan, Var, Write};
+use sql_ir::Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual};
+use sql_ir::{Constraint, Evaluator, Expr, Operator, Scan, Var, Write};
 
 /// How many of the values of a list are shown.
 const MAX_VALUES: usize = 10;

@@ -4,27 +4,25 @@ mod expr;
 mod keys;
 
 use sql_functions::Environment;
+use sql_types::Value;
 use sql_types::text::quote_identifier;
-use sql_types::{Result, Value};
 
-use crate::{Expr, Operator, Plan, Ranking, Scan, WriteKind};
+use sql_ir::{Expr, Operator, Plan, Ranking, Scan, WriteKind};
 
-impl Plan {
-    /// Returns the lines of `EXPLAIN`. Parameters without a value are shown by their numbers.
-    pub fn explain(&self, parameters: &[Value], environment: &dyn Environment) -> Result<Vec<String>> {
-        let printer = Printer { plan: self, parameters, environment };
-        let mut lines = Vec::new();
-        printer.tree(&self.root, 0, &mut lines);
-        for (title, subplans) in [("With", &self.ctes), ("Subquery", &self.subqueries)] {
-            for (position, subplan) in subplans.iter().enumerate() {
-                if let Some(subplan) = subplan {
-                    lines.push(format!("{title} {}", position + 1));
-                    printer.tree(&subplan.root, 1, &mut lines);
-                }
+/// Returns the lines of `EXPLAIN`. Parameters without a value are shown by their numbers.
+pub fn explain(plan: &Plan, parameters: &[Value], environment: &dyn Environment) -> Vec<String> {
+    let printer = Printer { plan, parameters, environment };
+    let mut lines = Vec::new();
+    printer.tree(&plan.root, 0, &mut lines);
+    for (title, subplans) in [("With", &plan.ctes), ("Subquery", &plan.subqueries)] {
+        for (position, subplan) in subplans.iter().enumerate() {
+            if let Some(subplan) = subplan {
+                lines.push(format!("{title} {}", position + 1));
+                printer.tree(&subplan.root, 1, &mut lines);
             }
         }
-        Ok(lines)
     }
+    lines
 }
 
 struct Printer<'a> {
@@ -59,13 +57,13 @@ impl Printer<'_> {
             }
             Operator::Cte(id) => format!("Read With {}", id.0 + 1),
             Operator::Filter { condition, .. } => format!("Filter {}", self.expr(condition)),
-            Operator::Gate { condition, .. } => format!("Only If {}", self.expr(condition)),
-            Operator::Compute { .. } => return None,
+            Operator::OneTimeFilter { condition, .. } => format!("Only If {}", self.expr(condition)),
+            Operator::Project { .. } => return None,
             Operator::Append(inputs) if inputs.len() == 1 => return None,
             Operator::Recursion { .. } => "Recursive Union".to_owned(),
             Operator::Append(_) => "Append".to_owned(),
-            Operator::Cache(cache) if cache.keys.is_empty() => "Cache".to_owned(),
-            Operator::Cache(cache) => format!("Hash {}", self.equalities(&cache.keys, &cache.probes)),
+            Operator::Materialize(rows) if rows.keys.is_empty() => "Cache".to_owned(),
+            Operator::Materialize(rows) => format!("Hash {}", self.equalities(&rows.keys, &rows.probes)),
             Operator::Join { outer, .. } => format!("{}Join", left(outer.is_some())),
             Operator::Lookup(lookup) => {
                 format!("{}Lookup Join{}", left(lookup.outer), self.on(&lookup.condition))
@@ -92,7 +90,7 @@ impl Printer<'_> {
                 let offset = offset.as_ref().map(|offset| format!(" Offset {}", self.expr(offset)));
                 format!("Limit {limit}{}", offset.unwrap_or_default())
             }
-            Operator::Match { intersect, all, .. } => {
+            Operator::SetOp { intersect, all, .. } => {
                 format!(
                     "{}{}",
                     if *intersect { "Intersect" } else { "Except" },

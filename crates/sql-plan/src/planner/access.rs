@@ -7,10 +7,10 @@ use sql_system::SystemTable;
 use sql_types::{Scalar, Type};
 
 use super::conditions::rejects_null;
-use super::constraint::{Column, Found, all};
+use super::constraint::{self, Column, Found, all};
 use super::walk::Vars;
 use super::{Built, Planner, Want};
-use crate::{Comparison, Constraint, Expr, Operator, Scan, Var};
+use sql_ir::{Comparison, Constraint, Expr, Operator, Scan, Var};
 
 /// The number of rows that every table is taken to have.
 pub(super) const TABLE_ROWS: f64 = 10_000.0;
@@ -141,7 +141,7 @@ impl<'a> Source<'a> {
                 }
                 let parts = found.drain(..).map(|(_, found)| found.constraint);
                 let Some(constraint) = all(parts.collect()) else { break };
-                let (count, share) = (constraint.points(), constraint.share());
+                let (count, share) = (constraint::points(&constraint), constraint::share(&constraint));
                 is_unique &= !matches!(constraint, Constraint::Null);
                 constraints.push(constraint);
                 let Some(count) = count else {
@@ -162,8 +162,9 @@ impl<'a> Source<'a> {
         if order.is_none() && !want.order.is_empty() {
             cost *= if want.order_is_optional { 1.01 } else { SORT_COST };
         }
-        let lists =
-            constraints.iter().filter(|constraint| constraint.points().is_some_and(|count| count > 1.0));
+        let lists = constraints
+            .iter()
+            .filter(|constraint| constraint::points(constraint).is_some_and(|count| count > 1.0));
         let combinations = if lists.count() > 1 { points.min(MAX_COMBINATIONS) } else { 0.0 };
         Path { secondary, equal, constraints, implied, order, combinations, read, cost }
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use sql_types::Type;
 
-use super::walk::{defined, parts_mut, substitute};
-use crate::{Expr, Relation, Statement, Var, WriteKind};
+use super::walk::{defined, substitute};
+use sql_ir::{Expr, Relation, Statement, Var, WriteKind};
 
 pub(super) fn remove_aliases(statement: &mut Statement) {
     let mut aliases = Aliases::default();
@@ -33,8 +33,8 @@ impl Aliases {
     }
 
     fn collect(&mut self, relation: &mut Relation) {
-        parts_mut(relation).0.into_iter().for_each(|input| self.collect(input));
-        let Relation::Compute { input, columns } = relation else { return };
+        relation.parts_mut().0.into_iter().for_each(|input| self.collect(input));
+        let Relation::Project { input, columns } = relation else { return };
         // A copy of an outer variable must stay, because an outer join may clear it and not the original.
         let below = defined(input);
         columns.retain(|(alias, value)| match value {
@@ -59,7 +59,7 @@ impl Aliases {
             _ => &mut [],
         };
         vars.iter_mut().for_each(|var| *var = self.resolve(*var));
-        let (inputs, exprs) = parts_mut(relation);
+        let (inputs, exprs) = relation.parts_mut();
         inputs.into_iter().for_each(|input| self.rename(input));
         exprs.into_iter().for_each(|expr| self.rename_in(expr));
     }

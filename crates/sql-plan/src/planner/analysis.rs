@@ -3,8 +3,8 @@
 use sql_functions::Volatility;
 use sql_types::{Result, bail};
 
-use super::walk::{Vars, own_vars, parts};
-use crate::{Comparison, Expr, Relation, Statement, Subquery, SubqueryId};
+use super::walk::{Vars, own_vars};
+use sql_ir::{Comparison, Expr, Relation, Statement, Subquery, SubqueryId};
 
 /// How deep operators may nest, counting through subqueries and `WITH` queries. They are planned and run by recursion.
 pub(super) const MAX_DEPTH: usize = 300;
@@ -51,7 +51,7 @@ impl Analysis {
         if let Relation::Cte { id, .. } = relation {
             self.visit_cte(id.0, statement);
         }
-        let (inputs, exprs) = parts(relation);
+        let (inputs, exprs) = relation.parts();
         inputs.into_iter().for_each(|input| self.visit(input, statement));
         exprs.into_iter().for_each(|expr| self.visit_expr(expr, statement));
     }
@@ -148,7 +148,7 @@ impl Analysis {
             Relation::Write(_) => summary.volatile = true,
             _ => {}
         }
-        let (inputs, exprs) = parts(relation);
+        let (inputs, exprs) = relation.parts();
         inputs.into_iter().for_each(|input| self.add_relation(input, summary));
         exprs.into_iter().for_each(|expr| self.add_expr(expr, summary));
         summary.depth = beside.max(summary.depth + 1);

@@ -6,7 +6,7 @@ use sql_types::{Error, Result};
 use super::conditions::{Equalities, peel};
 use super::walk::{Vars, defined};
 use super::{Built, Planner, Want};
-use crate::{Cache, Expr, Operator, Relation, SetOperator, SortKey, Var, Write};
+use sql_ir::{Expr, Materialize, Operator, Relation, SetOperator, SortKey, Var, Write};
 
 impl Planner {
     /// Plans the rows of a relation for which all conditions are true.
@@ -17,12 +17,12 @@ impl Planner {
         let (gates, conditions): (_, Vec<_>) =
             conditions.into_iter().partition(|condition| self.analysis.is_independent(condition, &vars));
         let mut built = if self.repeated && self.is_worth_caching(&relation, &conditions) {
-            self.cached(relation, conditions, want, true)?
+            self.materialized(relation, conditions, want, true)?
         } else {
             self.choose(relation, conditions, want)?
         };
         if let Some(condition) = self.conjunction(gates) {
-            built.operator = Operator::Gate { input: Box::new(built.operator), condition };
+            built.operator = Operator::OneTimeFilter { input: Box::new(built.operator), condition };
         }
         Ok(built)
     }
@@ -45,7 +45,7 @@ impl Planner {
         let (below, above) = self.push_down(&relation, conditions);
         let want = if above.is_empty() { want.clone() } else { want.loosely() };
         let Built { operator, ordered } = match relation {
-            Relation::Compute { input, columns } => self.compute(*input, columns, below, want),
+            Relation::Project { input, columns } => self.project(*input, columns, below, want),
             Relation::Group { input, keys, dependents, aggregates } => {
                 self.group(*input, keys, dependents, aggregates, below, &want)
             }
@@ -72,12 +72,12 @@ impl Planner {
             Relation::Functions { calls, ordinality } => Operator::Functions { calls, ordinality },
             Relation::Cte { id, columns } => {
                 let columns = columns.into_iter().zip(self.cte_columns[id.0].iter().cloned()).collect();
-                Operator::Compute { input: Box::new(Operator::Cte(id)), columns }
+                Operator::Project { input: Box::new(Operator::Cte(id)), columns }
             }
             Relation::Recursion { all, inputs, columns, previous } => {
                 let arm = |planner: &mut Self, (input, values): (Relation, Vec<Expr>)| {
                     let columns = columns.iter().copied().zip(values).collect();
-                    let arm = Relation::Compute { input: Box::new(input), columns };
+                    let arm = Relation::Project { input: Box::new(input), columns };
                     planner.claiming(arm, Vec::new(), &Want::default()).map(|built| built.operator)
                 };
                 let [first, step] = *inputs;
@@ -95,7 +95,7 @@ impl Planner {
         })
     }
 
-    fn compute(
+    fn project(
         &mut self,
         input: Relation,
         columns: Vec<(Var, Expr)>,
@@ -106,7 +106,7 @@ impl Planner {
             key.value = self.rewrite(&key.value, &columns, &[]).unwrap_or_else(|| key.value.clone());
         }
         let Built { operator, ordered } = self.build(input, conditions, &want)?;
-        Ok(Built { operator: Operator::Compute { input: Box::new(operator), columns }, ordered })
+        Ok(Built { operator: Operator::Project { input: Box::new(operator), columns }, ordered })
     }
 
     fn distinct(
@@ -148,7 +148,7 @@ impl Planner {
                 Operator::Sort { input: Box::new(operator), keys, limit, presorted, columns: Vec::new() };
         }
         if !postponed.is_empty() {
-            operator = Operator::Compute { input: Box::new(operator), columns: postponed };
+            operator = Operator::Project { input: Box::new(operator), columns: postponed };
         }
         Ok(Built { operator, ordered })
     }
@@ -156,7 +156,7 @@ impl Planner {
     /// Removes the costly or volatile columns that a sort does not need, so that they are computed in its order, and
     /// only for the rows that are read.
     fn postpone(&self, input: &mut Relation, keys: &[SortKey], conditions: &[Expr]) -> Vec<(Var, Expr)> {
-        let Relation::Compute { columns, .. } = input else { return Vec::new() };
+        let Relation::Project { columns, .. } = input else { return Vec::new() };
         let exprs =
             keys.iter().map(|key| &key.value).chain(conditions).chain(columns.iter().map(|(_, value)| value));
         let needed: Vars = exprs.flat_map(|expr| self.analysis.uses(expr)).collect();
@@ -189,7 +189,7 @@ impl Planner {
         let mut arms = Vec::new();
         for (input, values) in *inputs {
             let columns = columns.iter().copied().zip(values).collect();
-            let arm = Relation::Compute { input: Box::new(input), columns };
+            let arm = Relation::Project { input: Box::new(input), columns };
             arms.push(self.claiming(arm, below.clone(), &Want::default())?.operator);
         }
         let result = match operator {
@@ -198,7 +198,7 @@ impl Planner {
             SetOperator::Intersect | SetOperator::Except => {
                 let inputs =
                     arms.try_into().map_err(|_| Error::internal("a set operation lacks an input"))?;
-                Operator::Match { intersect: operator == SetOperator::Intersect, all, inputs, columns }
+                Operator::SetOp { intersect: operator == SetOperator::Intersect, all, inputs, columns }
             }
         };
         Ok(self.filter(result, above))
@@ -238,7 +238,7 @@ impl Planner {
     }
 
     /// Plans a relation that runs many times, so that it is read once.
-    pub(super) fn cached(
+    pub(super) fn materialized(
         &mut self,
         relation: Relation,
         conditions: Vec<Expr>,
@@ -252,11 +252,11 @@ impl Planner {
         let Built { operator, ordered } =
             self.with_repeated(!summary.free.is_empty(), |planner| planner.build(relation, local, &want))?;
         let depends = summary.free.into_iter().collect();
-        Ok(Built { operator: self.cache(operator, &summary.defined, outer, depends, lazy), ordered })
+        Ok(Built { operator: self.materialize(operator, &summary.defined, outer, depends, lazy), ordered })
     }
 
     /// Keeps rows with these variables in memory, and finds those for which the conditions are true.
-    pub(super) fn cache(
+    pub(super) fn materialize(
         &mut self,
         input: Operator,
         vars: &Vars,
@@ -265,9 +265,10 @@ impl Planner {
         lazy: bool,
     ) -> Operator {
         let Equalities { keys, probes, rest } = self.equalities(conditions, vars);
-        let cache = Cache { slot: self.caches, input, keys, probes, depends, lazy, columns: Vec::new() };
+        let cache =
+            Materialize { slot: self.caches, input, keys, probes, depends, lazy, columns: Vec::new() };
         self.caches += 1;
-        self.filter(Operator::Cache(Box::new(cache)), rest)
+        self.filter(Operator::Materialize(Box::new(cache)), rest)
     }
 }
 
@@ -280,8 +281,8 @@ fn forget_limit(operator: &mut Operator, limit: Option<Var>) {
             forget_limit(&mut lookup.left, limit);
         }
         Operator::Filter { input, .. }
-        | Operator::Gate { input, .. }
-        | Operator::Compute { input, .. }
+        | Operator::OneTimeFilter { input, .. }
+        | Operator::Project { input, .. }
         | Operator::Distinct { input, .. }
         | Operator::Join { left: input, .. } => forget_limit(input, limit),
         _ => {}

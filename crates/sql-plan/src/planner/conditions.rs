@@ -7,7 +7,7 @@ use sql_types::{Type, Value};
 use super::Planner;
 use super::fold::junction;
 use super::walk::{Vars, is_simple, own_vars, substitute};
-use crate::{Comparison, Expr, Operator, Relation, Subquery, Var};
+use sql_ir::{Comparison, Expr, Operator, Relation, Subquery, Var};
 
 /// Searching an `OR` for common terms takes quadratic time, so it is only done if its first arm has at most this many.
 const MAX_COMMON_TERMS: usize = 16;
@@ -94,7 +94,7 @@ impl Planner {
     pub(super) fn below(&self, relation: &Relation, condition: &Expr) -> Option<Expr> {
         match relation {
             Relation::Sort { .. } => Some(condition.clone()),
-            Relation::Compute { columns, .. } => self.rewrite(condition, columns, &own_vars(relation)),
+            Relation::Project { columns, .. } => self.rewrite(condition, columns, &own_vars(relation)),
             _ if self.analysis.is_volatile(condition) => None,
             Relation::Group { keys, .. } if !keys.is_empty() => {
                 self.rewrite(condition, keys, &own_vars(relation))

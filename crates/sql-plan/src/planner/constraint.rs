@@ -4,7 +4,7 @@ use sql_types::{Scalar, Type, Value};
 
 use super::analysis::Analysis;
 use super::walk::Vars;
-use crate::{Comparison, Constraint, Expr, Subquery, Var};
+use sql_ir::{Comparison, Constraint, Expr, Subquery, Var};
 
 /// The number of values that an array or a subquery is taken to have, if that is not known.
 const UNKNOWN_LIST: f64 = 5.0;
@@ -81,7 +81,7 @@ impl Column<'_> {
                 let subquery = self.analysis.subquery(*id);
                 let is_known =
                     subquery.free.is_empty() || !subquery.volatile && subquery.free.is_disjoint(self.table);
-                (is_known && constraint.points().is_some())
+                (is_known && points(&constraint).is_some())
                     .then(|| Found { constraint: Constraint::Rows(*id, constraint.into()), exact })
             }
             Expr::Call(call) if call.function.name == "~~" => match &call.arguments[..] {
@@ -156,38 +156,36 @@ pub(super) fn all(mut constraints: Vec<Constraint>) -> Option<Constraint> {
     if constraints.len() > 1 { Some(Constraint::All(constraints)) } else { constraints.pop() }
 }
 
-impl Constraint {
-    /// Guesses the number of values, if they are single ones and not ranges.
-    pub(super) fn points(&self) -> Option<f64> {
-        match self {
-            Self::Compare(Comparison::Equal, _) | Self::Rounded(Comparison::Equal, _) | Self::Null => {
-                Some(1.0)
-            }
-            Self::Compare(..)
-            | Self::Rounded(..)
-            | Self::Like(_)
-            | Self::NotNull
-            | Self::When(_)
-            | Self::Tie(..) => None,
-            Self::All(parts) => parts.iter().filter_map(Self::points).reduce(f64::min),
-            Self::Any(parts) => parts.iter().map(Self::points).sum(),
-            Self::Elements(array, _, each) => Some(length(array) * each.points()?),
-            Self::Rows(_, each) => Some(UNKNOWN_LIST * each.points()?),
-        }
+/// Guesses the number of values that a constraint allows, unless it allows ranges.
+pub(super) fn points(constraint: &Constraint) -> Option<f64> {
+    match constraint {
+        Constraint::Compare(Comparison::Equal, _)
+        | Constraint::Rounded(Comparison::Equal, _)
+        | Constraint::Null => Some(1.0),
+        Constraint::Compare(..)
+        | Constraint::Rounded(..)
+        | Constraint::Like(_)
+        | Constraint::NotNull
+        | Constraint::When(_)
+        | Constraint::Tie(..) => None,
+        Constraint::All(parts) => parts.iter().filter_map(points).reduce(f64::min),
+        Constraint::Any(parts) => parts.iter().map(points).sum(),
+        Constraint::Elements(array, _, each) => Some(length(array) * points(each)?),
+        Constraint::Rows(_, each) => Some(UNKNOWN_LIST * points(each)?),
     }
+}
 
-    /// Guesses the share of rows that it allows.
-    pub(super) fn share(&self) -> f64 {
-        match self {
-            Self::NotNull => 0.9,
-            Self::All(parts) => parts.iter().map(Self::share).product::<f64>().max(0.005),
-            Self::Any(parts) => parts.iter().map(Self::share).sum::<f64>().min(0.3),
-            Self::Elements(array, _, each) => (length(array) * each.share()).min(0.3),
-            Self::Like(_) => 0.01,
-            Self::When(_) => 0.25,
-            _ if self.points().is_some() => 0.005,
-            _ => 0.1,
-        }
+/// Guesses the share of rows that a constraint allows.
+pub(super) fn share(constraint: &Constraint) -> f64 {
+    match constraint {
+        Constraint::NotNull => 0.9,
+        Constraint::All(parts) => parts.iter().map(share).product::<f64>().max(0.005),
+        Constraint::Any(parts) => parts.iter().map(share).sum::<f64>().min(0.3),
+        Constraint::Elements(array, _, each) => (length(array) * share(each)).min(0.3),
+        Constraint::Like(_) => 0.01,
+        Constraint::When(_) => 0.25,
+        _ if points(constraint).is_some() => 0.005,
+        _ => 0.1,
     }
 }
 

@@ -3,7 +3,7 @@
 use super::access::{Access, Source, TABLE_ROWS};
 use super::walk::defined;
 use super::{Planner, Want};
-use crate::{Comparison, Expr, JoinKind, Relation, SetOperator};
+use sql_ir::{Comparison, Expr, JoinKind, Relation, SetOperator};
 
 #[derive(Clone, Copy)]
 pub(super) struct Estimate {
@@ -60,7 +60,7 @@ impl Planner {
                 &condition.terms().iter().chain(conditions.iter().copied()).collect::<Vec<_>>(),
             ),
             Relation::Group { keys, .. } if keys.is_empty() => Estimate::of(1.0),
-            Relation::Compute { input, .. }
+            Relation::Project { input, .. }
             | Relation::Group { input, .. }
             | Relation::Window { input, .. }
             | Relation::Distinct { input, .. }
@@ -121,7 +121,7 @@ impl Planner {
                 let all: Vec<_> = condition.terms().iter().chain(conditions.iter().copied()).collect();
                 self.has_order(input, &all, want)
             }
-            Relation::Compute { input, .. } | Relation::Join { kind: JoinKind::Left, left: input, .. } => {
+            Relation::Project { input, .. } | Relation::Join { kind: JoinKind::Left, left: input, .. } => {
                 self.has_order(input, &[], want)
             }
             _ => false,

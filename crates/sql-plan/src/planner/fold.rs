@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use sql_functions::{Body, Environment, LARGE_BYTES, Volatility, cast};
-use sql_types::{Error, Result, Scalar, Type, Value};
+use sql_functions::{Body, Environment, LARGE_BYTES, cast};
+use sql_types::{Error, Result, Type, Value};
 
 use super::modifier::narrow;
-use super::walk::{is_simple, parts_mut, retyped, substitute};
-use crate::{Evaluator, Expr, Relation, Statement, Var};
+use super::walk::{is_simple, retyped, substitute};
+use sql_ir::{Evaluator, Expr, Relation, Statement, Var};
 
 /// Folds a statement. Returns the errors of computed columns, which only count if the column is used.
 pub(super) fn fold(statement: &mut Statement, environment: &dyn Environment) -> Result<BTreeMap<Var, Error>> {
@@ -40,7 +40,7 @@ struct Folder<'a> {
 
 impl Folder<'_> {
     fn relation(&mut self, relation: &mut Relation) -> Result<()> {
-        if let Relation::Compute { input, columns } = relation {
+        if let Relation::Project { input, columns } = relation {
             for (var, value) in columns {
                 if let Err(error) = self.expr(value) {
                     self.failures.insert(*var, error);
@@ -48,7 +48,7 @@ impl Folder<'_> {
             }
             return self.relation(input);
         }
-        let (inputs, exprs) = parts_mut(relation);
+        let (inputs, exprs) = relation.parts_mut();
         exprs.into_iter().try_for_each(|expr| self.expr(expr))?;
         inputs.into_iter().try_for_each(|input| self.relation(input))
     }
@@ -108,7 +108,7 @@ impl Folder<'_> {
             }
             _ => {}
         }
-        if is_constant && is_immutable(expr) {
+        if is_constant && expr.is_immutable_operation() {
             let value = self.evaluator.eval(expr)?;
             return Ok(is_worth_keeping(&value, expr).then(|| Expr::Const(value, expr.ty())));
         }
@@ -219,35 +219,8 @@ fn is_worth_keeping(value: &Value, expr: &Expr) -> bool {
         || value.size() <= LARGE_BYTES + expr.children().into_iter().map(size).sum::<usize>()
 }
 
-/// Returns whether the result depends on nothing but the values of the children.
-fn is_immutable(expr: &Expr) -> bool {
-    match expr {
-        Expr::Call(call) => {
-            call.function.volatility == Volatility::Immutable && matches!(call.function.body, Body::Scalar(_))
-        }
-        // An index may have this cast, but it follows `extra_float_digits`, and sessions share their plans.
-        Expr::Cast(operand, to, _)
-            if matches!(operand.ty().scalar, Scalar::Float4 | Scalar::Float8)
-                && Type::of(to.scalar).category() == 'S' =>
-        {
-            false
-        }
-        Expr::Cast(operand, to, _) => cast::volatility(operand.ty(), *to) == Volatility::Immutable,
-        Expr::Var(..) | Expr::Parameter(..) | Expr::Subquery(..) => false,
-        _ => true,
-    }
-}
-
-impl Expr {
-    /// Returns whether its value depends on nothing but its variables.
-    #[must_use]
-    pub fn is_immutable(&self) -> bool {
-        matches!(self, Self::Var(..))
-            || is_immutable(self) && self.children().into_iter().all(Self::is_immutable)
-    }
-}
-
 fn depends_only_on(expr: &Expr, var: Var) -> bool {
     matches!(expr, Expr::Var(other, _) if *other == var)
-        || is_immutable(expr) && expr.children().into_iter().all(|child| depends_only_on(child, var))
+        || expr.is_immutable_operation()
+            && expr.children().into_iter().all(|child| depends_only_on(child, var))
 }

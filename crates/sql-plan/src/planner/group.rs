@@ -5,7 +5,7 @@ use sql_types::key::Direction;
 
 use super::conditions::peel;
 use super::{Built, Planner, Want, limited};
-use crate::{Aggregate, Expr, Group, Operator, Relation, SortKey, Var};
+use sql_ir::{Aggregate, Expr, Group, Operator, Relation, SortKey, Var};
 
 impl Planner {
     pub(super) fn group(

@@ -11,7 +11,7 @@ use super::conditions::{Equalities, conjuncts, peel, rejects_null};
 use super::estimate::Estimate;
 use super::walk::{Vars, defined};
 use super::{Built, Planner, Want};
-use crate::{Expr, FullJoin, JoinKind, Lookup, Operator, Relation, Scan};
+use sql_ir::{Expr, FullJoin, JoinKind, Lookup, Operator, Relation, Scan};
 
 /// One of the relations of an inner join.
 struct Member {
@@ -120,7 +120,7 @@ impl Planner {
                 let (local, joining) =
                     conditions.into_iter().partition(|term| self.analysis.is_within(term, &member.vars));
                 let left = self.build(member.relation, local, &Want::default())?.operator;
-                let right = self.cache(operator, &vars, joining, Vec::new(), false);
+                let right = self.materialize(operator, &vars, joining, Vec::new(), false);
                 nested_loop(left, right, false, want)
             } else {
                 let right = self.right_side(member.relation, conditions, &vars, rows <= 1.0)?;
@@ -211,7 +211,7 @@ impl Planner {
         let built = if !summary.free.is_disjoint(left) || self.seeks(&relation, &conditions) {
             self.with_repeated(true, |planner| planner.build(relation, conditions, &Want::default()))
         } else {
-            self.cached(relation, conditions, &Want::default(), lazy && !summary.volatile)
+            self.materialized(relation, conditions, &Want::default(), lazy && !summary.volatile)
         };
         Ok(built?.operator)
     }

@@ -6,7 +6,7 @@ use sql_types::{NoNames, Value};
 use super::Planner;
 use super::fold::junction;
 use super::walk::is_simple;
-use crate::{Application, Comparison, Expr, Relation, Subquery, SubqueryId};
+use sql_ir::{Application, Comparison, Expr, Relation, Subquery, SubqueryId};
 
 /// A list of up to this many constants is faster to go through than to look up.
 const SHORT_LIST: usize = 16;

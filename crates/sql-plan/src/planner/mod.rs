@@ -25,7 +25,7 @@ use sql_types::{Result, Type, Value};
 use self::analysis::Analysis;
 use self::prune::{Pruner, Usage};
 use self::walk::Vars;
-use crate::{CteId, Expr, Operator, Plan, Relation, SortKey, Statement, Subplan, Subquery, SubqueryId, Var};
+use sql_ir::{CteId, Expr, Operator, Plan, Relation, SortKey, Statement, Subplan, Subquery, SubqueryId, Var};
 
 /// Plans a statement. Like PostgreSQL, it evaluates immutable constant expressions, and fails if one does.
 pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<Plan> {
@@ -150,7 +150,7 @@ impl Planner {
         let modifies = matches!(input, Relation::Write(_));
         let columns: Vec<_> = values.into_iter().map(|value| (self.new_var("column"), value)).collect();
         self.cte_columns.push(columns.iter().map(|(var, value)| Expr::Var(*var, value.ty())).collect());
-        (Relation::Compute { input: Box::new(input), columns }, modifies)
+        (Relation::Project { input: Box::new(input), columns }, modifies)
     }
 
     fn cte(&mut self, id: usize, relation: Relation, modifies: bool) -> Result<Subplan> {
@@ -158,7 +158,7 @@ impl Planner {
         (self.repeated, self.in_cte) = (!depends.is_empty(), true);
         let rows = self.claiming(relation, Vec::new(), &Want::default())?.operator;
         Ok(Subplan {
-            root: self.cache(rows, &Vars::new(), Vec::new(), depends, false),
+            root: self.materialize(rows, &Vars::new(), Vec::new(), depends, false),
             has_members: false,
             modifies,
         })
@@ -177,7 +177,7 @@ impl Planner {
         self.repeated = !summary.free.is_empty();
         let mut root = self.claiming(relation, Vec::new(), &Want::default())?.operator;
         if is_cached {
-            root = self.cache(root, &Vars::new(), Vec::new(), Vec::new(), false);
+            root = self.materialize(root, &Vars::new(), Vec::new(), Vec::new(), false);
         }
         Ok(Subplan { root, has_members, modifies: false })
     }
@@ -193,7 +193,7 @@ fn limited(input: Relation, rows: i64) -> Relation {
 
 fn is_single_row(relation: &Relation) -> bool {
     match relation {
-        Relation::Compute { input, .. } | Relation::Filter { input, .. } => is_single_row(input),
+        Relation::Project { input, .. } | Relation::Filter { input, .. } => is_single_row(input),
         Relation::Group { keys, .. } => keys.is_empty(),
         Relation::Values { rows, .. } => rows.len() <= 1,
         Relation::Limit { limit, .. } => matches!(limit, Some(Expr::Const(Value::Int(..=1), _))),

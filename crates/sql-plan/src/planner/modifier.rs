@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use sql_types::Type;
 
-use crate::{Expr, Relation, SetOperator, Statement, Var};
+use sql_ir::{Expr, Relation, SetOperator, Statement, Var};
 
 /// Returns the type of each column of the result, after constants have been folded.
 pub(super) fn result_types(statement: &Statement) -> Vec<Type> {
@@ -23,7 +23,7 @@ struct Types(BTreeMap<Var, Type>);
 impl Types {
     fn collect(&mut self, relation: &Relation) {
         match relation {
-            Relation::Compute { input, columns } | Relation::Group { input, keys: columns, .. } => {
+            Relation::Project { input, columns } | Relation::Group { input, keys: columns, .. } => {
                 self.collect(input);
                 columns.iter().for_each(|(var, value)| self.define(*var, value));
             }

@@ -7,8 +7,8 @@ use std::mem;
 use sql_types::{Error, Result};
 
 use super::analysis::Analysis;
-use super::walk::{Vars, write_exprs};
-use crate::{Constraint, CteId, Expr, FullJoin, Group, Operator, Scan, SubqueryId, Var, WriteKind};
+use super::walk::Vars;
+use sql_ir::{Constraint, CteId, Expr, FullJoin, Group, Operator, Scan, SubqueryId, Var, WriteKind};
 
 /// What has been found in the operators so far.
 #[derive(Default)]
@@ -88,22 +88,22 @@ impl Pruner<'_> {
                 self.usage.ctes.push(*id);
                 return Ok(());
             }
-            Operator::Filter { input, condition } | Operator::Gate { input, condition } => {
+            Operator::Filter { input, condition } | Operator::OneTimeFilter { input, condition } => {
                 self.exprs([&*condition]);
                 input
             }
-            Operator::Compute { input, columns } => {
-                self.compute(columns)?;
+            Operator::Project { input, columns } => {
+                self.project(columns)?;
                 if columns.is_empty() {
                     *operator = mem::replace(input, Operator::Append(Vec::new()));
                     return self.operator(operator);
                 }
                 input
             }
-            Operator::Cache(cache) => {
-                cache.columns = self.used_of(&cache.input);
-                self.exprs(cache.keys.iter().chain(&cache.probes));
-                &mut cache.input
+            Operator::Materialize(materialize) => {
+                materialize.columns = self.used_of(&materialize.input);
+                self.exprs(materialize.keys.iter().chain(&materialize.probes));
+                &mut materialize.input
             }
             Operator::Join { left, right, outer } => {
                 if let Some(cleared) = outer {
@@ -138,7 +138,7 @@ impl Pruner<'_> {
                 input
             }
             Operator::Append(inputs) => return inputs.iter_mut().try_for_each(|input| self.operator(input)),
-            Operator::Match { inputs, columns, .. } | Operator::Recursion { inputs, columns, .. } => {
+            Operator::SetOp { inputs, columns, .. } | Operator::Recursion { inputs, columns, .. } => {
                 self.usage.vars.extend(&*columns);
                 return inputs.iter_mut().try_for_each(|input| self.operator(input));
             }
@@ -150,7 +150,7 @@ impl Pruner<'_> {
             }
             Operator::Write { write, .. } => {
                 write.kept = self.used_of(&write.input);
-                self.exprs(write_exprs(&write.kind));
+                self.exprs(write.kind.exprs());
                 if let WriteKind::Update { old, .. } | WriteKind::Delete { old } = &write.kind {
                     self.usage.vars.extend(old);
                 }
@@ -191,7 +191,7 @@ impl Pruner<'_> {
         }
     }
 
-    fn compute(&mut self, columns: &mut Vec<(Var, Expr)>) -> Result<()> {
+    fn project(&mut self, columns: &mut Vec<(Var, Expr)>) -> Result<()> {
         for (var, value) in mem::take(columns).into_iter().rev() {
             if self.is_used(var) || self.analysis.is_volatile(&value) {
                 if let Some(error) = self.failures.get(&var) {
@@ -237,7 +237,7 @@ fn outputs(operator: &Operator, vars: &mut Vars) {
         Operator::Functions { calls, ordinality } => {
             vars.extend(calls.iter().flat_map(|(_, vars)| vars).chain(ordinality));
         }
-        Operator::Compute { columns, .. } => vars.extend(columns.iter().map(|(var, _)| var)),
+        Operator::Project { columns, .. } => vars.extend(columns.iter().map(|(var, _)| var)),
         Operator::Window { result, .. } => vars.extend([result]),
         Operator::Group(group) => {
             vars.extend(group.keys.iter().map(|(var, _)| var).chain(&group.columns));

@@ -7,7 +7,7 @@ use sql_types::Value;
 use super::Planner;
 use super::conditions::{Equalities, peel};
 use super::fold::junction;
-use crate::{Comparison, Expr, Relation, Subquery, SubqueryId};
+use sql_ir::{Comparison, Expr, Relation, Subquery, SubqueryId};
 
 /// The form is only changed if one side reads this many times more than the other.
 const MARGIN: f64 = 5.0;
@@ -68,7 +68,7 @@ impl Planner {
 /// Leaves out what does not change whether there is a row.
 fn without_outputs(relation: &Relation) -> &Relation {
     match relation {
-        Relation::Compute { input, .. }
+        Relation::Project { input, .. }
         | Relation::Sort { input, .. }
         | Relation::Limit { input, limit: Some(Expr::Const(Value::Int(1..), _)), offset: None } => {
             without_outputs(input)

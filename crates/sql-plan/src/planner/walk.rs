@@ -1,104 +1,10 @@
-//! The parts of a relation.
+//! Finds and replaces the variables of relations and expressions.
 
 use std::collections::BTreeSet;
 
-use crate::{
-    Aggregate, Application, ConflictAction, Expr, OnConflict, Relation, SortKey, Var, Write, WriteKind,
-};
+use sql_ir::{Expr, OnConflict, Relation, Var, WriteKind};
 
 pub(super) type Vars = BTreeSet<Var>;
-
-/// Declares the functions that list the expressions of a write, and the inputs and expressions of a relation, either
-/// to read them or to change them.
-macro_rules! parts {
-    ($of_write:ident, $of_relation:ident $(, $mut:tt)?) => {
-        pub(super) fn $of_write(kind: &$($mut)? WriteKind) -> Vec<&$($mut)? Expr> {
-            let mut exprs = Vec::new();
-            match kind {
-                WriteKind::Insert { values, on_conflict } => {
-                    exprs.extend(values);
-                    if let Some(OnConflict { update: Some(action), .. }) = on_conflict {
-                        let ConflictAction { assignments, condition, .. } = action;
-                        exprs.extend(IntoIterator::into_iter(assignments).map(|(_, value)| value));
-                        exprs.extend(condition);
-                    }
-                }
-                WriteKind::Update { assignments, .. } => {
-                    exprs.extend(IntoIterator::into_iter(assignments).map(|(_, value)| value));
-                }
-                WriteKind::Delete { .. } => {}
-            }
-            exprs
-        }
-
-        pub(super) fn $of_relation(relation: &$($mut)? Relation) -> (Vec<&$($mut)? Relation>, Vec<&$($mut)? Expr>) {
-            let mut inputs: Vec<&$($mut)? Relation> = Vec::new();
-            let mut exprs: Vec<&$($mut)? Expr> = Vec::new();
-            match relation {
-                Relation::Table { .. } | Relation::System { .. } | Relation::Cte { .. } => {}
-                Relation::Values { rows, .. } => exprs.extend(IntoIterator::into_iter(rows).flatten()),
-                Relation::Functions { calls, .. } => {
-                    exprs.extend(IntoIterator::into_iter(calls).map(|(call, _)| call));
-                }
-                Relation::Filter { input, condition } => {
-                    inputs.push(input);
-                    exprs.push(condition);
-                }
-                Relation::Compute { input, columns } => {
-                    inputs.push(input);
-                    exprs.extend(IntoIterator::into_iter(columns).map(|(_, value)| value));
-                }
-                Relation::Join { left, right, condition, .. } => {
-                    inputs.push(left);
-                    inputs.push(right);
-                    exprs.extend(condition);
-                }
-                Relation::Group { input, keys, aggregates, .. } => {
-                    inputs.push(input);
-                    exprs.extend(IntoIterator::into_iter(keys).map(|(_, key)| key));
-                    for Aggregate { call: Application { arguments, .. }, order, filter, .. } in aggregates {
-                        exprs.extend(arguments);
-                        exprs.extend(IntoIterator::into_iter(order).map(|SortKey { value, .. }| value));
-                        exprs.extend(filter);
-                    }
-                }
-                Relation::Window { input, partition, order, .. } => {
-                    inputs.push(input);
-                    exprs.extend(partition);
-                    exprs.extend(IntoIterator::into_iter(order).map(|SortKey { value, .. }| value));
-                }
-                Relation::Distinct { input, keys } => {
-                    inputs.push(input);
-                    exprs.extend(keys);
-                }
-                Relation::Sort { input, keys } => {
-                    inputs.push(input);
-                    exprs.extend(IntoIterator::into_iter(keys).map(|SortKey { value, .. }| value));
-                }
-                Relation::Limit { input, limit, offset } => {
-                    inputs.push(input);
-                    exprs.extend(limit);
-                    exprs.extend(offset);
-                }
-                Relation::Set { inputs: arms, .. } | Relation::Recursion { inputs: arms, .. } => {
-                    for (input, values) in &$($mut)? **arms {
-                        inputs.push(input);
-                        exprs.extend(values);
-                    }
-                }
-                Relation::Write(write) => {
-                    let Write { input, kind, .. } = &$($mut)? **write;
-                    inputs.push(input);
-                    exprs = $of_write(kind);
-                }
-            }
-            (inputs, exprs)
-        }
-    };
-}
-
-parts!(write_exprs, parts);
-parts!(write_exprs_mut, parts_mut, mut);
 
 /// Returns the variables that a relation defines itself, without those of its inputs.
 pub(super) fn own_vars(relation: &Relation) -> Vec<Var> {
@@ -111,7 +17,7 @@ pub(super) fn own_vars(relation: &Relation) -> Vec<Var> {
         Relation::Functions { calls, ordinality } => {
             calls.iter().flat_map(|(_, vars)| vars).chain(ordinality).copied().collect()
         }
-        Relation::Compute { columns, .. } => columns.iter().map(|(var, _)| *var).collect(),
+        Relation::Project { columns, .. } => columns.iter().map(|(var, _)| *var).collect(),
         Relation::Group { keys, aggregates, .. } => keys
             .iter()
             .map(|(var, _)| *var)
@@ -141,7 +47,7 @@ pub(super) fn defined(relation: &Relation) -> Vars {
     let (mut vars, mut pending) = (Vec::new(), vec![relation]);
     while let Some(relation) = pending.pop() {
         vars.extend(own_vars(relation));
-        pending.extend(parts(relation).0);
+        pending.extend(relation.parts().0);
     }
     vars.into_iter().collect()
 }

@@ -22,7 +22,7 @@ impl Session {
         };
         let scope = self.scope()?;
         scope.namespace.catalog.require_all(scope.role, &planned.plan.requirements)?;
-        let lines = planned.plan.explain(&parameters, &scope)?;
+        let lines = sql_plan::explain(&planned.plan, &parameters, &scope);
         self.returns("EXPLAIN", lines.into_iter().map(|line| vec![Value::text(without_controls(&line))]))
     }
 }

@@ -26,14 +26,16 @@ pub struct Plan {
     pub requirements: Vec<Requirement>,
     /// A name for each variable.
     pub vars: Vec<String>,
-    /// The number of [caches](crate::Cache).
+    /// The number of [`Materialize`](crate::Materialize) operators, each of which has a cache.
     pub caches: usize,
     /// Whether it changes a table.
     pub modifies: bool,
     /// Whether any of its expressions [waits](crate::Expr::waits).
     pub waits: bool,
-    pub(crate) claims: bool,
-    pub(crate) size: usize,
+    /// Whether it claims rows, for `FOR UPDATE`.
+    pub claims: bool,
+    /// Roughly how much memory it takes, in bytes.
+    pub size: usize,
 }
 
 /// The plan of a subquery or of a `WITH` query.
@@ -73,11 +75,5 @@ impl Plan {
     #[must_use]
     pub fn writes(&self) -> bool {
         self.modifies || self.claims
-    }
-
-    /// Returns roughly how many bytes of memory it takes.
-    #[must_use]
-    pub fn size(&self) -> usize {
-        self.size
     }
 }

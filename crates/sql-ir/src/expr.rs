@@ -1,8 +1,8 @@
 //! Expressions, with all names and types resolved. Every conversion is a [`Expr::Cast`].
 
-use sql_functions::Function;
-use sql_functions::cast::Coercion;
-use sql_types::{Type, Value};
+use sql_functions::cast::{self, Coercion};
+use sql_functions::{Body, Function, Volatility};
+use sql_types::{Scalar, Type, Value};
 
 /// A column of an intermediate result. One relation of a statement defines it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -144,6 +144,34 @@ impl Expr {
         match self {
             Self::And(terms) => terms,
             _ => std::slice::from_ref(self),
+        }
+    }
+
+    /// Returns whether its value depends on nothing but its variables.
+    #[must_use]
+    pub fn is_immutable(&self) -> bool {
+        matches!(self, Self::Var(..))
+            || self.is_immutable_operation() && self.children().into_iter().all(Self::is_immutable)
+    }
+
+    /// Returns whether its value depends on nothing but the values of its children.
+    #[must_use]
+    pub fn is_immutable_operation(&self) -> bool {
+        match self {
+            Self::Call(call) => {
+                call.function.volatility == Volatility::Immutable
+                    && matches!(call.function.body, Body::Scalar(_))
+            }
+            // An index may have this cast, but it follows `extra_float_digits`, and sessions share their plans.
+            Self::Cast(operand, to, _)
+                if matches!(operand.ty().scalar, Scalar::Float4 | Scalar::Float8)
+                    && Type::of(to.scalar).category() == 'S' =>
+            {
+                false
+            }
+            Self::Cast(operand, to, _) => cast::volatility(operand.ty(), *to) == Volatility::Immutable,
+            Self::Var(..) | Self::Parameter(..) | Self::Subquery(..) => false,
+            _ => true,
         }
     }
 

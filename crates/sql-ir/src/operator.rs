@@ -26,11 +26,11 @@ pub enum Operator {
     /// Keeps the rows for which the condition is true.
     Filter { input: Box<Operator>, condition: Expr },
     /// Tests the condition once, and has no rows unless it is true.
-    Gate { input: Box<Operator>, condition: Expr },
+    OneTimeFilter { input: Box<Operator>, condition: Expr },
     /// Adds columns.
-    Compute { input: Box<Operator>, columns: Vec<(Var, Expr)> },
+    Project { input: Box<Operator>, columns: Vec<(Var, Expr)> },
     /// Keeps rows in memory, for something that runs many times.
-    Cache(Box<Cache>),
+    Materialize(Box<Materialize>),
     /// Runs `right` for each row of `left`. An outer join has the variables to clear if that has no rows.
     Join { left: Box<Operator>, right: Box<Operator>, outer: Option<Vec<Var>> },
     /// A join that reads the rows for many keys at once.
@@ -51,7 +51,7 @@ pub enum Operator {
     /// The rows of each input in turn. They all set the same variables.
     Append(Vec<Operator>),
     /// `INTERSECT`, or else `EXCEPT`. Both inputs set the `columns`.
-    Match { intersect: bool, all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var> },
+    SetOp { intersect: bool, all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var> },
     /// The rows of the first input, and those of the second for each row of the result, which is then in `previous`. Both
     /// set the `columns`. Without `all`, duplicates are dropped.
     Recursion { all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var>, previous: Vec<Var> },
@@ -128,8 +128,8 @@ pub enum Constraint {
 
 /// Reads its input once, and returns the rows whose `keys` equal the `probes`. Under a join, this is a hash join.
 #[derive(Clone, Debug)]
-pub struct Cache {
-    /// Which of the caches of the statement this is.
+pub struct Materialize {
+    /// The number of the cache that holds the rows, below [`crate::Plan::caches`].
     pub slot: usize,
     /// The rows.
     pub input: Operator,
@@ -175,7 +175,7 @@ pub struct FullJoin {
     pub condition: Option<Expr>,
     /// The variables of the left side that are used.
     pub left_columns: Vec<Var>,
-    /// Those of the right side.
+    /// The variables of the right side that are used.
     pub right_columns: Vec<Var>,
 }
 
@@ -196,7 +196,7 @@ pub struct Group {
 
 impl Operator {
     /// Returns the operators directly below this one.
-    pub(crate) fn inputs(&self) -> Vec<&Self> {
+    pub fn inputs(&self) -> Vec<&Self> {
         match self {
             Self::Scan(_)
             | Self::System { .. }
@@ -204,20 +204,20 @@ impl Operator {
             | Self::Functions { .. }
             | Self::Cte(_) => Vec::new(),
             Self::Filter { input, .. }
-            | Self::Gate { input, .. }
-            | Self::Compute { input, .. }
+            | Self::OneTimeFilter { input, .. }
+            | Self::Project { input, .. }
             | Self::Window { input, .. }
             | Self::Distinct { input, .. }
             | Self::Sort { input, .. }
             | Self::Limit { input, .. }
             | Self::Claim { input, .. } => vec![input],
-            Self::Cache(cache) => vec![&cache.input],
+            Self::Materialize(materialize) => vec![&materialize.input],
             Self::Join { left, right, .. } => vec![left, right],
             Self::Lookup(lookup) => vec![&lookup.left],
             Self::FullJoin(join) => vec![&join.left, &join.right],
             Self::Group(group) => vec![&group.input],
             Self::Append(inputs) => inputs.iter().collect(),
-            Self::Match { inputs, .. } | Self::Recursion { inputs, .. } => inputs.iter().collect(),
+            Self::SetOp { inputs, .. } | Self::Recursion { inputs, .. } => inputs.iter().collect(),
             Self::Write { write, .. } => vec![&write.input],
         }
     }

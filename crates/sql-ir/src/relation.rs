@@ -30,7 +30,7 @@ pub enum Relation {
     /// The rows for which the condition is true.
     Filter { input: Box<Relation>, condition: Expr },
     /// Adds columns. They are computed here, so an outer join above sets them to NULL.
-    Compute { input: Box<Relation>, columns: Vec<(Var, Expr)> },
+    Project { input: Box<Relation>, columns: Vec<(Var, Expr)> },
     /// A join. It is lateral if `right` uses columns of `left`. For `RIGHT JOIN`, the sides are swapped.
     Join { kind: JoinKind, left: Box<Relation>, right: Box<Relation>, condition: Option<Expr> },
     /// One row for each group, with only the `keys` and the `aggregates`. Without keys, there is always one row. The

@@ -244,7 +244,9 @@ impl Comparison {
         }
     }
 
-    pub(crate) fn negated(self) -> Self {
+    /// Returns the comparison that is false where this comparison is true.
+    #[must_use]
+    pub fn negated(self) -> Self {
         match self {
             Self::Equal => Self::NotEqual,
             Self::NotEqual => Self::Equal,
