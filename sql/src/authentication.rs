@@ -3,18 +3,15 @@
 //! A gateway with a certificate requires TLS and a password. One without listens only on loopback, and asks for a
 //! password if the role has one.
 
-use bytes::Bytes;
 use scram::{Exchange, Offer, Refusal, Verifier};
 use sql_catalog::{Catalog, Role, SUPERUSER, SUPERUSER_NAME};
 use sql_types::{Error, Result, bail, error};
+use sql_wire::{Kind, Response, SaslStart};
 use tokio::io::AsyncReadExt;
 
 use crate::connection::Shared;
-use crate::handshake::{message, packet};
+use crate::handshake::packet;
 use crate::socket::{Socket, disconnected};
-
-/// The codes of `AuthenticationSASL`, `AuthenticationSASLContinue` and `AuthenticationSASLFinal`.
-const SASL: [u32; 3] = [10, 11, 12];
 
 pub async fn authenticate(user: &str, socket: &mut Socket, shared: &Shared) -> Result<Role> {
     let is_local = shared.certificates.is_none();
@@ -66,19 +63,16 @@ fn built_in_superuser(user: &str, catalog: &Catalog, is_trusted: bool) -> Result
 
 async fn check_password(user: &str, verifier: Verifier, socket: &mut Socket) -> Result<()> {
     let refused = |refusal| refusal_error(user, refusal);
-    let [list, challenge, proof] = SASL.map(u32::to_be_bytes);
     let end_point = socket.end_point();
     let offer = Offer { end_point: end_point.as_deref() };
-    let first = ask(socket, &[&list, offer.mechanisms().join("\0").as_bytes(), b"\0\0"]).await?;
-    // The name of the mechanism and the length of the message come first.
-    let (mechanism, rest) = first.split_at(first.iter().position(|byte| *byte == 0).ok_or_else(malformed)?);
-    let first = text(rest.get(5..).ok_or_else(malformed)?)?;
+    let first = ask(socket, Response::AuthenticationSasl(offer.mechanisms()).to_vec()).await?;
+    let SaslStart { mechanism, data } = SaslStart::decode(&first).ok_or_else(malformed)?;
     let nonce = format!("{:032x}", rand::random::<u128>());
-    let (exchange, answer) =
-        Exchange::begin(verifier, offer, text(mechanism)?, first, &nonce).map_err(refused)?;
-    let last = ask(socket, &[&challenge, answer.as_bytes()]).await?;
-    let answer = exchange.finish(text(&last)?).map_err(refused)?;
-    socket.send(&message(b'R', &[&proof, answer.as_bytes()])).await
+    let (exchange, challenge) = Exchange::begin(verifier, offer, mechanism, data, &nonce).map_err(refused)?;
+    let last = ask(socket, Response::AuthenticationSaslContinue(&challenge).to_vec()).await?;
+    let proof = exchange.finish(str::from_utf8(&last).map_err(|_| malformed())?).map_err(refused)?;
+    let proof = Response::AuthenticationSaslFinal(&proof).to_vec();
+    socket.send(&proof).await
 }
 
 fn refusal_error(user: &str, refusal: Refusal) -> Error {
@@ -101,16 +95,12 @@ fn refusal_error(user: &str, refusal: Refusal) -> Error {
 }
 
 /// Sends a request for authentication, and returns the response.
-async fn ask(socket: &mut Socket, request: &[&[u8]]) -> Result<Bytes> {
-    socket.send(&message(b'R', request)).await?;
-    match socket.read_u8().await.map_err(|_| disconnected())? {
-        b'p' => packet(socket).await,
+async fn ask(socket: &mut Socket, request: Vec<u8>) -> Result<Vec<u8>> {
+    socket.send(&request).await?;
+    match Kind::from(socket.read_u8().await.map_err(|_| disconnected())?) {
+        Kind::Password => packet(socket).await,
         _ => Err(malformed()),
     }
-}
-
-fn text(bytes: &[u8]) -> Result<&str> {
-    str::from_utf8(bytes).map_err(|_| malformed())
 }
 
 fn malformed() -> Error {

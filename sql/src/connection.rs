@@ -7,15 +7,16 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use socket2::{SockRef, TcpKeepalive};
-use sql_session::{Event, Gateway, Login, Session, fatal_message};
+use sql_session::{Event, Gateway, Login, Session};
 use sql_txn::Database;
 use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
+use sql_wire::{Greeting, Kind, Request, Response, Startup};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::authentication::authenticate;
-use crate::handshake::{self, Greeting, Startup};
+use crate::handshake;
 use crate::link::Link;
 use crate::metrics::Metrics;
 use crate::reader::{Incoming, Reader};
@@ -106,7 +107,7 @@ async fn admit<'a>(
     socket: &mut Socket,
     shared: &'a Shared,
 ) -> Result<(Seat<'a>, Login, Reservation)> {
-    socket.send(&handshake::negotiation(startup)).await?;
+    socket.send(&startup.negotiation()).await?;
     let role =
         timeout(STARTUP_TIME, authenticate(startup.user()?, socket, shared)).await.map_err(|_| {
             error!(CANNOT_CONNECT_NOW, "the login has taken too long")
@@ -140,11 +141,13 @@ async fn converse(
             signals.is_canceled.store(false, SeqCst);
         }
         match incoming {
-            Incoming::Request(request) if request.kind == b'X' => return Ok(()),
-            Incoming::Request(request) => {
-                let (kind, since) = (request.kind, *began.get_or_insert_with(Instant::now));
-                session.handle(request).await?;
-                if matches!(kind, b'Q' | b'S' | b'c' | b'f') && !session.is_receiving() {
+            Incoming::Request { request: Request::Terminate, .. } => return Ok(()),
+            Incoming::Request { request, precedes_sync } => {
+                let (kind, since) = (request.kind(), *began.get_or_insert_with(Instant::now));
+                session.handle(request, precedes_sync).await?;
+                if matches!(kind, Kind::Query | Kind::Sync | Kind::CopyDone | Kind::CopyFail)
+                    && !session.is_receiving()
+                {
                     metrics.request_seconds.observe(since.elapsed().as_secs_f64());
                     began = None;
                 }
@@ -182,6 +185,6 @@ async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> 
 fn say_why(socket: &Socket, error: &Error) {
     tracing::debug!(%error, "closing a connection");
     if error.state != SqlState::CONNECTION_DOES_NOT_EXIST {
-        socket.try_send(&fatal_message(error));
+        socket.try_send(&Response::Fatal(error).to_vec());
     }
 }

@@ -1,27 +1,24 @@
 //! Splits what a client sends into messages.
 
 use bytes::{Buf, Bytes, BytesMut};
-use sql_session::Request;
-use sql_types::{Budget, Error, Reservation, Result, bail, error};
+use sql_types::{Budget, Error, Reservation, Result, error};
+use sql_wire::{Header, Kind, Request};
 use tokio::io::AsyncReadExt;
 
 use crate::socket::{Socket, disconnected};
 
 /// The size of the largest message, in bytes.
 const MESSAGE_BYTES: usize = 16 << 20;
-/// The size beyond which PostgreSQL takes a length for garbage, in bytes.
-const PLAUSIBLE_BYTES: usize = 1 << 30;
 /// The usual size of the buffer, in bytes. It counts as part of the connection.
 const BUFFER_BYTES: usize = 8 << 10;
 /// How much of a large message has to arrive before the rest gets memory, in bytes.
 const FIRST_PART_BYTES: usize = 64 << 10;
-/// The kind of a message and its length.
-const HEADER_BYTES: usize = 5;
 
 pub enum Incoming {
-    Request(Request),
+    /// A message, and whether the next message is already known to be `Sync`.
+    Request { request: Request, precedes_sync: bool },
     /// A message of this kind, which is too large to be read.
-    Refused(u8, Error),
+    Refused(Kind, Error),
 }
 
 pub struct Reader {
@@ -56,19 +53,16 @@ impl Reader {
     /// Returns the next message. If the future is dropped, the connection must be closed.
     pub async fn next(&mut self) -> Result<Incoming> {
         self.memory.clear();
-        let (kind, length) = loop {
+        let Header { kind, body_bytes: length } = loop {
             let dropped = self.unwanted.min(self.buffer.len());
             self.buffer.advance(dropped);
             self.unwanted -= dropped;
-            match self.buffer.first_chunk::<HEADER_BYTES>() {
-                Some([kind, length @ ..]) => break (*kind, u32::from_be_bytes(*length) as usize),
+            match Header::decode(&self.buffer)? {
+                Some(header) => break header,
                 None => self.fill().await?,
             }
         };
-        let Some(length) = length.checked_sub(4).filter(|length| *length < PLAUSIBLE_BYTES) else {
-            bail!(PROTOCOL_VIOLATION, "invalid message length");
-        };
-        self.buffer.advance(HEADER_BYTES);
+        self.buffer.advance(Header::BYTES);
         let body = if length <= BUFFER_BYTES {
             while self.buffer.len() < length {
                 self.fill().await?;
@@ -80,7 +74,8 @@ impl Reader {
                 Err(error) => return Ok(Incoming::Refused(kind, error)),
             }
         };
-        Ok(Incoming::Request(Request { kind, body, precedes_sync: self.buffer.starts_with(b"S\0\0\0\x04") }))
+        let precedes_sync = matches!(Header::decode(&self.buffer), Ok(Some(Header::SYNC)));
+        Ok(Incoming::Request { request: Request::decode(kind, body), precedes_sync })
     }
 
     /// Reads a message into memory of its own, so that the buffer stays small, or returns why it is refused. It takes

@@ -14,6 +14,7 @@ mod jobs;
 mod large_values;
 mod literals;
 pub mod mutant;
+mod output;
 mod parsing;
 mod portal;
 mod role;
@@ -23,13 +24,11 @@ mod session;
 mod settings;
 mod statement;
 mod utility;
-mod wire;
 
 pub use client::{Client, Event, Login};
 pub use gateway::Gateway;
 pub use session::Session;
 pub use sql_functions::{Pause, Signal};
-pub use wire::{Request, fatal_message};
 
 /// Locks a mutex. What the mutexes of this crate guard stays valid if a holder panics.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use sql_exec::Execution;
 use sql_types::{Budget, Oid, Reservation, Result, Type, Value};
+use sql_wire::{Column, Formats};
 
 use crate::statement::Command;
-use crate::wire::{Column, Formats};
 
 /// Rows in memory.
 pub(crate) struct Rows {

@@ -9,10 +9,10 @@ use sql_catalog::SearchPath;
 use sql_ir::{Plan, Statement};
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Reservation, Result, Type, error};
+use sql_wire::Column;
 
 use crate::parsing;
 use crate::scope::Scope;
-use crate::wire::Column;
 
 /// The parse tree of one statement.
 pub(crate) struct Tree {

@@ -2,9 +2,10 @@
 
 use bytes::BufMut;
 use sql_types::{Context, Result, Value, binary, text};
+use sql_wire::Response;
 
 use super::{Format, Header, Layout, SIGNATURE};
-use crate::wire::{Output, Signal, check_row_size};
+use crate::output::{Output, check_row_size};
 
 pub(crate) struct Writer {
     layout: Layout,
@@ -15,7 +16,10 @@ pub(crate) struct Writer {
 impl Writer {
     /// Tells the client that data follows, and sends the header.
     pub fn begin(layout: Layout, output: &mut Output) -> Result<Self> {
-        output.begin_copy_out(layout.format == Format::Binary, layout.columns.len());
+        output.push(Response::CopyOut {
+            is_binary: layout.format == Format::Binary,
+            columns: layout.columns.len(),
+        });
         let mut writer = Self { layout, line: Vec::new() };
         if writer.layout.format == Format::Binary {
             // There are no flags, and no extension.
@@ -58,7 +62,7 @@ impl Writer {
             self.line.put_i16(-1);
             self.send(output)?;
         }
-        output.signal(Signal::CopyDone);
+        output.push(Response::CopyDone);
         Ok(())
     }
 

@@ -5,11 +5,11 @@
 
 use sql_exec::Execution;
 use sql_types::{Error, Oid, Result, Type, error};
+use sql_wire::{Kind, Request};
 
 use super::load::Loading;
 use super::step::{Action, Copied, Step};
 use super::{Block, Ending, Session};
-use crate::Request;
 use crate::copy::{Data, Reader};
 use crate::portal::Tag;
 
@@ -60,18 +60,20 @@ impl Session {
     pub(super) async fn receive(&mut self, message: Result<Request>) -> Result<()> {
         let Some(mut receiving) = self.receiving.take() else { return Ok(()) };
         let data = match message {
-            Ok(Request { kind: b'd', body, .. }) => match receiving.data.append(&body) {
+            Ok(Request::CopyData(body)) => match receiving.data.append(&body) {
                 Ok(()) => self.load(&mut receiving, false).await.err().map(Err),
                 Err(error) => Some(Err(error)),
             },
             // Libraries send these after any statement.
-            Ok(Request { kind: b'H' | b'S', .. }) => None,
-            Ok(Request { kind: b'c', .. }) => Some(self.end_data(&mut receiving).await),
-            Ok(Request { kind: b'f', body, .. }) => {
-                let why = String::from_utf8_lossy(&body);
-                Some(Err(error!(QUERY_CANCELED, "COPY from stdin failed: {}", why.trim_end_matches('\0'))))
-            }
-            Ok(Request { kind, .. }) => {
+            Ok(request) if matches!(request.kind(), Kind::Flush | Kind::Sync) => None,
+            Ok(Request::CopyDone) => Some(self.end_data(&mut receiving).await),
+            Ok(Request::CopyFail(reason)) => Some(Err(error!(
+                QUERY_CANCELED,
+                "COPY from stdin failed: {}",
+                String::from_utf8_lossy(&reason)
+            ))),
+            Ok(request) => {
+                let kind = u8::from(request.kind());
                 return Err(error!(
                     PROTOCOL_VIOLATION,
                     "unexpected message type {kind:#04X} during COPY from stdin"

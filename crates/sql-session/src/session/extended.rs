@@ -3,33 +3,25 @@
 use sql_catalog::Catalog;
 use sql_functions::Environment;
 use sql_types::{Error, Oid, Result, Scalar, Type, Value, bail, binary, error, text};
+use sql_wire::{Bind, Execute, Formats, Parse, Response, Target, truncate_name};
 
 use super::copy_in::Origin;
 use super::{Block, Ending, Session, Started};
 use crate::portal::{Portal, Progress};
 use crate::scope::Scope;
 use crate::statement::{Command, Prepared, Tree, Verb};
-use crate::wire::{Bind, Execute, Formats, Parse, Signal, Target};
 use crate::{lock, reserve};
 
-/// The length of the longest name of a statement or a portal, in bytes. The rest is ignored, as in PostgreSQL.
-const NAME_BYTES: usize = 63;
-
-fn cut(name: &str) -> &str {
-    &name[..name.floor_char_boundary(NAME_BYTES)]
-}
-
 impl Session {
-    pub(super) fn parse(&mut self, body: &[u8]) -> Result<()> {
-        let Parse { name, text, types } = Parse::decode(body)?;
+    pub(super) fn parse(&mut self, Parse { name, text, types }: &Parse) -> Result<()> {
         if name.is_empty() {
             self.state.unnamed = None;
         }
-        let types = types.into_iter().map(|oid| self.parameter_type(oid)).collect::<Result<Vec<_>>>()?;
+        let types = types.iter().map(|oid| self.parameter_type(*oid)).collect::<Result<Vec<_>>>()?;
         let prepared = match self.cached(text, Some(&types))? {
             Some(command) => self.prepare_known(text, command, types)?,
             None => {
-                self.source = Some((text.into(), 0));
+                self.source = Some((text.clone(), 0));
                 let (mut trees, _memory) = Tree::parse(text, &self.identity.budget)?;
                 match trees.pop() {
                     _ if !trees.is_empty() => {
@@ -43,8 +35,8 @@ impl Session {
                 }
             }
         };
-        self.add_prepared(cut(name), prepared)?;
-        self.output.signal(Signal::ParseComplete);
+        self.add_prepared(truncate_name(name), prepared)?;
+        self.output.push(Response::ParseComplete);
         Ok(())
     }
 
@@ -73,16 +65,15 @@ impl Session {
         self.prepare_command(text, Some(command), parameters, columns)
     }
 
-    pub(super) fn bind(&mut self, body: &[u8]) -> Result<()> {
-        let bind = Bind::decode(body)?;
-        let (name, prepared) = (cut(bind.portal), self.prepared(cut(bind.statement))?);
+    pub(super) fn bind(&mut self, bind: &Bind) -> Result<()> {
+        let (name, prepared) = (truncate_name(&bind.portal), self.prepared(truncate_name(&bind.statement))?);
         self.show_active(&prepared.text);
-        let (given, needed) = (bind.parameters.len(), prepared.parameters.len());
+        let (given, needed) = (bind.parameters.values().len(), prepared.parameters.len());
         if let Some(formats) = bind.parameter_formats.misfit(given) {
             bail!(PROTOCOL_VIOLATION, "bind message has {formats} parameter formats but {given} parameters");
         }
         if given != needed {
-            let name = bind.statement;
+            let name = &bind.statement;
             bail!(
                 PROTOCOL_VIOLATION,
                 "bind message supplies {given} parameters, but prepared statement \"{name}\" requires {needed}"
@@ -104,8 +95,8 @@ impl Session {
         let mut memory = reserve(&self.identity.budget, size_of::<Portal>() + command.bytes())?;
         let mut parameters = Vec::with_capacity(given);
         if let Some(scope) = &scope {
-            for (position, (bytes, ty)) in bind.parameters.iter().zip(&prepared.parameters).enumerate() {
-                let value = parameter(*bytes, *ty, bind.parameter_formats.is_binary(position), scope)?;
+            for (position, (bytes, ty)) in bind.parameters.values().zip(&prepared.parameters).enumerate() {
+                let value = parameter(bytes, *ty, bind.parameter_formats.is_binary(position), scope)?;
                 memory.grow(value.size())?;
                 parameters.push(value);
             }
@@ -132,20 +123,20 @@ impl Session {
             (command, _) => Progress::Waiting(command, parameters, types),
         };
         let mut portal = Portal::new(progress, columns, memory);
-        portal.formats = bind.result_formats;
+        portal.formats = bind.result_formats.clone();
         self.add_portal(name, portal);
-        self.output.signal(Signal::BindComplete);
+        self.output.push(Response::BindComplete);
         Ok(())
     }
 
-    pub(super) fn describe(&mut self, body: &[u8]) -> Result<()> {
-        let (prepared, columns, formats) = match Target::decode(body)? {
+    pub(super) fn describe(&mut self, target: &Target) -> Result<()> {
+        let (prepared, columns, formats) = match target {
             Target::Statement(name) => {
-                let prepared = self.prepared(cut(name))?;
+                let prepared = self.prepared(truncate_name(name))?;
                 (Some(prepared.clone()), prepared.columns.clone(), Formats::TEXT)
             }
             Target::Portal(name) => {
-                let portal = self.portals.get(cut(name)).ok_or_else(|| no_portal(name))?;
+                let portal = self.portals.get(truncate_name(name)).ok_or_else(|| no_portal(name))?;
                 (None, portal.columns.clone(), portal.formats.clone())
             }
         };
@@ -153,7 +144,7 @@ impl Session {
             self.check_not_failed()?;
         }
         if let Some(prepared) = prepared {
-            self.output.parameters(&prepared.parameters);
+            self.output.push(Response::ParameterDescription(&prepared.parameters));
             // The schema may have changed. If the planner has failed, its error is left for Bind.
             let has_command = lock(&prepared.command).0.is_some();
             if columns.is_some() && has_command {
@@ -162,31 +153,30 @@ impl Session {
             }
         }
         match columns {
-            Some(columns) => self.output.columns(&columns, &formats),
-            None => self.output.signal(Signal::NoData),
+            Some(columns) => self.output.push(Response::RowDescription(&columns, &formats)),
+            None => self.output.push(Response::NoData),
         }
         Ok(())
     }
 
     pub(super) async fn execute(
         &mut self,
-        body: &[u8],
+        Execute { portal: name, limit }: &Execute,
         is_last: bool,
         is_first_try: bool,
     ) -> Result<Option<Ending>> {
-        let Execute { portal: name, limit } = Execute::decode(body)?;
-        let name = cut(name);
+        let name = truncate_name(name);
         let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;
         let started = self.start(&mut portal, is_last && is_first_try, false).await;
         let resumed = match started {
-            Ok(Started::Returning) => self.resume(&mut portal, limit).await,
+            Ok(Started::Returning) => self.resume(&mut portal, *limit).await,
             _ => Ok(None),
         };
         self.portals.insert(name.to_owned(), portal);
         let tag = match started? {
             Started::Ends(ending) => return Ok(Some(ending)),
             Started::Empty => {
-                self.output.signal(Signal::EmptyQuery);
+                self.output.push(Response::EmptyQuery);
                 return Ok(None);
             }
             Started::Receiving(copy) => {
@@ -201,7 +191,7 @@ impl Session {
         }
         match tag {
             Some(tag) => self.output.complete(tag),
-            None => self.output.signal(Signal::PortalSuspended),
+            None => self.output.push(Response::PortalSuspended),
         }
         if self.state.block == Block::None {
             self.state.block = Block::Implicit;
@@ -209,14 +199,13 @@ impl Session {
         Ok(None)
     }
 
-    pub(super) fn close_target(&mut self, body: &[u8]) -> Result<()> {
-        match Target::decode(body)? {
-            Target::Statement("") => self.state.unnamed = None,
-            Target::Statement(name) => drop(self.state.prepared.remove(cut(name))),
-            Target::Portal(name) => drop(self.portals.remove(cut(name))),
+    pub(super) fn close_target(&mut self, target: &Target) {
+        match target {
+            Target::Statement(name) if name.is_empty() => self.state.unnamed = None,
+            Target::Statement(name) => drop(self.state.prepared.remove(truncate_name(name))),
+            Target::Portal(name) => drop(self.portals.remove(truncate_name(name))),
         }
-        self.output.signal(Signal::CloseComplete);
-        Ok(())
+        self.output.push(Response::CloseComplete);
     }
 }
 

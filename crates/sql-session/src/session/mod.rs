@@ -24,6 +24,7 @@ use sql_system::Namespace;
 use sql_txn::Transaction;
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Notice, Oid, Result, Severity, SqlState, bail, error};
+use sql_wire::{Kind, Request, Response, TransactionStatus};
 
 pub(crate) use self::copy_in::CopyIn;
 use self::copy_in::Receiving;
@@ -33,13 +34,13 @@ use self::step::{Action, Skip, Step};
 pub(crate) use self::transaction::{Block, Ending, Savepoint};
 use crate::client::interruptible;
 use crate::large_values::LargeValues;
+use crate::output::Output;
 use crate::portal::Portal;
 use crate::scope::{Identity, Scope};
 use crate::sequences::SequenceValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
-use crate::wire::Output;
-use crate::{Client, Gateway, Login, Request, activity, role};
+use crate::{Client, Gateway, Login, activity, role};
 
 pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
 
@@ -94,8 +95,11 @@ impl Session {
         let budget = gateway.budget.for_session();
         let settings = Settings::new(&login, gateway.connections, &budget)?;
         let mut output = Output::new(&budget);
-        settings.current.news(None).for_each(|(name, value)| output.setting(name, value));
-        output.ready(b'I');
+        settings
+            .current
+            .news(None)
+            .for_each(|(name, value)| output.push(Response::ParameterStatus { name, value }));
+        output.push(Response::ReadyForQuery(TransactionStatus::Idle));
         output.settle();
         let identity = Arc::new(Identity {
             activity: Mutex::new(activity::new(&login, settings.get("application_name")?.1, client.now())),
@@ -141,33 +145,39 @@ impl Session {
 
     /// Handles a message, and sends the answers if the client waits for them. An error ends the session.
     ///
+    /// `precedes_sync` says that the next message is known to be `Sync`. Then a lone `INSERT` needs no reads.
+    ///
     /// Do not drop the future: it may be committing. [`Client::poll_interrupt`] stops a statement.
-    pub async fn handle(&mut self, request: Request) -> Result<()> {
+    pub async fn handle(&mut self, request: Request, precedes_sync: bool) -> Result<()> {
         if self.is_receiving() {
             return Box::pin(self.receive(Ok(request))).await;
         }
-        self.answer(request.kind, Action::Request(request)).await
+        self.respond(request.kind(), Action::Request { request: Arc::new(request), precedes_sync }).await
     }
 
     /// Like [`Session::handle`], for a message of this kind that fails before it is read.
-    pub async fn refuse(&mut self, kind: u8, error: Error) -> Result<()> {
+    pub async fn refuse(&mut self, kind: Kind, error: Error) -> Result<()> {
         if self.is_receiving() {
             return self.receive(Err(error)).await;
         }
-        self.answer(kind, Action::Refusal { kind, error }).await?;
+        self.respond(kind, Action::Refusal { kind, error }).await?;
         self.flush().await
     }
 
-    async fn answer(&mut self, kind: u8, action: Action) -> Result<()> {
+    async fn respond(&mut self, kind: Kind, action: Action) -> Result<()> {
         let time = self.identity.client.now();
         let next = match kind {
-            b'Q' | b'F' | b'S' => Some(Action::Ready { is_sync: kind == b'S' }),
-            b'P' | b'B' | b'D' | b'E' | b'C' | b'H' => None,
+            Kind::Query | Kind::FunctionCall | Kind::Sync => {
+                Some(Action::Ready { is_sync: kind == Kind::Sync })
+            }
+            Kind::Parse | Kind::Bind | Kind::Describe | Kind::Execute | Kind::Close | Kind::Flush => None,
             // A client may send the data for `COPY` before it learns that the statement has failed.
-            b'd' | b'c' | b'f' => return Ok(()),
-            _ => bail!(PROTOCOL_VIOLATION, "invalid frontend message type {kind}"),
+            Kind::CopyData | Kind::CopyDone | Kind::CopyFail => return Ok(()),
+            Kind::Password | Kind::Terminate | Kind::Unknown(_) => {
+                bail!(PROTOCOL_VIOLATION, "invalid frontend message type {}", u8::from(kind))
+            }
         };
-        let is_awaited = next.is_some() || kind == b'H';
+        let is_awaited = next.is_some() || kind == Kind::Flush;
         self.queue.extend([action].into_iter().chain(next).map(|action| Step::new(action, time)));
         self.run_steps().await?;
         if !is_awaited && !self.is_receiving() {
@@ -298,7 +308,7 @@ impl Session {
 
     pub(crate) fn notify(&mut self, notice: &Notice) {
         if self.state.settings.current.shows(notice.severity) {
-            self.output.notice(notice, None);
+            self.output.push(Response::Notice { notice, position: None });
         }
     }
 

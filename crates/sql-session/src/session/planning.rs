@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 use pg_query::NodeEnum;
 use pg_query::protobuf::Node;
 use sql_types::{Error, Result, Type, error};
+use sql_wire::Column;
 
 use super::Session;
 use super::step::is_interrupt;
 use crate::cache::Entry;
 use crate::lock;
 use crate::statement::{Bound, Command, Planned, Prepared, Tree, Verb, check_same_result};
-use crate::wire::Column;
 
 impl Session {
     /// Returns the command for a text if the gateway has it. With `None`, it may have no parameters.

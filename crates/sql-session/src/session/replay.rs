@@ -9,7 +9,7 @@ use sql_types::{Budget, Error, Reservation, Result};
 
 use super::step::{Action, Step};
 use super::{Portals, Session, State};
-use crate::wire::Replay;
+use crate::output::Replay;
 use crate::{Event, lock};
 
 /// How many steps a log has room for between transactions.
@@ -34,7 +34,7 @@ impl Log {
         if self.is_abandoned {
             return;
         }
-        let body = if let Action::Request(request) = &step.action { request.body.len() } else { 0 };
+        let body = if let Action::Request { request, .. } = &step.action { request.size() } else { 0 };
         if self.memory.grow(2 * size_of::<Step>() + body).is_err() {
             return self.abandon();
         }

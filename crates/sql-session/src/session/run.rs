@@ -5,13 +5,14 @@ use std::sync::Arc;
 use sql_exec::Execution;
 use sql_functions::Environment;
 use sql_types::{Result, Value, bail, error};
+use sql_wire::{Column, Formats};
 
 use super::{Block, CopyIn, Ending, Session};
+use crate::output::Replay;
 use crate::portal::{Lifetime, Portal, Progress, Rows, Source, Tag};
 use crate::scope::Scope;
 use crate::statement::{Command, Planned, Verb, check_same_result};
 use crate::utility::Outcome;
-use crate::wire::{Column, Formats, Replay};
 
 /// After how many rows other tasks get their turn.
 const ROWS_PER_TURN: u64 = 256;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use sql_functions::Environment;
 use sql_types::{Error, Result, Value};
+use sql_wire::Response;
 
 use super::copy_in::Origin;
 use super::step::{Action, Script, Step};
@@ -14,7 +15,6 @@ use crate::parsing::split_script;
 use crate::portal::{Portal, Progress};
 use crate::reserve;
 use crate::statement::{Command, Tree};
-use crate::wire::{self, Signal};
 
 /// What a text says.
 enum Meaning {
@@ -25,12 +25,11 @@ enum Meaning {
 }
 
 impl Session {
-    pub(super) async fn query(&mut self, body: &[u8], is_first_try: bool) -> Result<Option<Ending>> {
-        let text = wire::query(body)?;
+    pub(super) async fn query(&mut self, text: &Arc<str>, is_first_try: bool) -> Result<Option<Ending>> {
         self.show_active(text);
         self.state.unnamed = None;
         self.portals.remove("");
-        self.source = Some((text.into(), 0));
+        self.source = Some((text.clone(), 0));
         match self.command_for(text)? {
             Meaning::One(command, parameters) => {
                 self.simple_statement(command, parameters, true, is_first_try).await
@@ -73,9 +72,9 @@ impl Session {
     }
 
     /// Replaces the present step by one for each statement, because a transaction may begin at any of them.
-    fn queue_script(&mut self, text: &str, spans: &[Range<usize>]) -> Result<()> {
+    fn queue_script(&mut self, text: &Arc<str>, spans: &[Range<usize>]) -> Result<()> {
         let memory = reserve(&self.identity.budget, text.len() + spans.len() * size_of::<Step>())?;
-        let script = Arc::new(Script { text: text.into(), _memory: memory });
+        let script = Arc::new(Script { text: text.clone(), _memory: memory });
         self.log.retract();
         for (index, span) in spans.iter().rev().enumerate() {
             let action =
@@ -119,7 +118,7 @@ impl Session {
         let mut portal = Portal::new(Progress::Waiting(command, parameters, Vec::new()), None, memory);
         let tag = match self.start(&mut portal, may_assume, true).await? {
             Started::Empty => {
-                self.output.signal(Signal::EmptyQuery);
+                self.output.push(Response::EmptyQuery);
                 None
             }
             Started::Ends(ending) => return Ok(Some(ending)),
@@ -130,7 +129,7 @@ impl Session {
             Started::Done(tag) => Some(tag),
             Started::Returning => {
                 if let Some(columns) = &portal.columns {
-                    self.output.columns(columns, &portal.formats);
+                    self.output.push(Response::RowDescription(columns, &portal.formats));
                 }
                 self.resume(&mut portal, None).await?
             }

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use sql_txn::Transaction;
 use sql_types::datetime::Timestamp;
-use sql_types::{Error, Reservation, Result, SqlState, bail};
+use sql_types::{Error, Reservation, Result, SqlState};
+use sql_wire::{Kind, Request, Response, TransactionStatus};
 
 use super::load::Loaded;
 use super::{Block, Ending, Session};
 use crate::client::interruptible;
 use crate::copy::Data;
-use crate::wire::Replay;
-use crate::{Event, Request, lock};
+use crate::output::Replay;
+use crate::{Event, lock};
 
 /// A simple query with several statements.
 pub(super) struct Script {
@@ -30,29 +31,32 @@ pub(super) enum Copied {
 
 #[derive(Clone)]
 pub(super) enum Action {
-    Request(Request),
+    /// A message, and whether the next message was known to be `Sync`.
+    Request { request: Arc<Request>, precedes_sync: bool },
     /// A message that was not read.
-    Refusal {
-        kind: u8,
-        error: Error,
-    },
+    Refusal { kind: Kind, error: Error },
     /// One statement of a script.
-    Statement {
-        script: Arc<Script>,
-        span: Range<usize>,
-        is_last: bool,
-    },
+    Statement { script: Arc<Script>, span: Range<usize>, is_last: bool },
     /// The data of `COPY FROM`, or why it has broken off.
-    Copy {
-        data: Result<Copied>,
-        is_simple: bool,
-    },
+    Copy { data: Result<Copied>, is_simple: bool },
     /// Makes sure that the answers until now may be sent.
     Confirm,
     /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
-    Ready {
-        is_sync: bool,
-    },
+    Ready { is_sync: bool },
+}
+
+impl Action {
+    /// Returns whether it belongs to the simple protocol, in which no `Sync` follows an error.
+    fn is_simple(&self) -> bool {
+        let is_simple = |kind| matches!(kind, Kind::Query | Kind::FunctionCall);
+        match self {
+            Self::Request { request, .. } => is_simple(request.kind()),
+            Self::Refusal { kind, .. } => is_simple(*kind),
+            Self::Copy { is_simple, .. } => *is_simple,
+            Self::Statement { .. } => true,
+            Self::Confirm | Self::Ready { .. } => false,
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -128,8 +132,10 @@ impl Session {
 
     /// Does the part of a step that can be interrupted, and returns how it ends the transaction, if it does.
     async fn perform(&mut self, step: &Step) -> Result<Option<Ending>> {
-        let request = match &step.action {
-            Action::Request(request) if request.kind != b'H' || !request.body.is_empty() => request,
+        let (request, precedes_sync) = match &step.action {
+            Action::Request { request, precedes_sync } if !matches!(**request, Request::Flush) => {
+                (&**request, *precedes_sync)
+            }
             Action::Statement { script, span, is_last } => {
                 return Box::pin(self.script_statement(script, span.clone(), *is_last)).await;
             }
@@ -138,17 +144,21 @@ impl Session {
             _ => return self.confirm().await.map(|()| None),
         };
         self.state.began.get_or_insert(step.time);
-        let body = &request.body;
-        match request.kind {
-            b'Q' => return self.query(body, !step.is_repeated).await,
-            b'E' => return self.execute(body, request.precedes_sync, !step.is_repeated).await,
-            b'S' | b'H' if !body.is_empty() => bail!(PROTOCOL_VIOLATION, "invalid message format"),
-            b'S' => return self.end_batch(None).await,
-            b'P' => self.parse(body)?,
-            b'B' => self.bind(body)?,
-            b'D' => self.describe(body)?,
-            b'C' => self.close_target(body)?,
-            _ => return Err(Error::unsupported("calling a function through the fast-path interface")),
+        match request {
+            Request::Query(text) => return self.query(text, !step.is_repeated).await,
+            Request::Execute(execute) => {
+                return self.execute(execute, precedes_sync, !step.is_repeated).await;
+            }
+            Request::Sync => return self.end_batch(None).await,
+            Request::Parse(parse) => self.parse(parse)?,
+            Request::Bind(bind) => self.bind(bind)?,
+            Request::Describe(target) => self.describe(target)?,
+            Request::Close(target) => self.close_target(target),
+            Request::Malformed(_, error) => return Err(error.clone()),
+            Request::FunctionCall => {
+                return Err(Error::unsupported("calling a function through the fast-path interface"));
+            }
+            _ => return Err(Error::internal(format!("the message {:?} has become a step", request.kind()))),
         }
         Ok(None)
     }
@@ -167,7 +177,7 @@ impl Session {
         };
         if !Arc::ptr_eq(values, &self.state.reported) {
             for (name, value) in values.news(Some(&self.state.reported)) {
-                self.output.setting(name, value);
+                self.output.push(Response::ParameterStatus { name, value });
                 if name == "application_name" {
                     value.clone_into(&mut lock(&self.identity.activity).application);
                 }
@@ -176,11 +186,11 @@ impl Session {
         }
         self.show_idle();
         lock(&self.identity.large_values).sweep();
-        self.output.ready(match self.state.block {
-            Block::None | Block::Implicit => b'I',
-            Block::Explicit => b'T',
-            Block::Failed => b'E',
-        });
+        self.output.push(Response::ReadyForQuery(match self.state.block {
+            Block::None | Block::Implicit => TransactionStatus::Idle,
+            Block::Explicit => TransactionStatus::InBlock,
+            Block::Failed => TransactionStatus::Failed,
+        }));
     }
 
     /// Replays the transaction after a conflict, and reports other errors. It returns those that end the session.
@@ -222,18 +232,12 @@ impl Session {
             .position
             .zip(self.source.take())
             .and_then(|(position, (text, start))| Some(text.get(..start + position)?.chars().count() + 1));
-        self.output.notice(error, position);
+        self.output.push(Response::Notice { notice: error, position });
         if !step.is_repeated || self.output.replay() == Replay::Done {
             self.identity.client.note(Event::Error(error.state));
         }
         self.receiving = None;
-        self.state.skip = match &step.action {
-            Action::Request(Request { kind: b'Q' | b'F', .. })
-            | Action::Refusal { kind: b'Q' | b'F', .. }
-            | Action::Copy { is_simple: true, .. }
-            | Action::Statement { .. } => Skip::RestOfQuery,
-            _ => Skip::UntilSync,
-        };
+        self.state.skip = if step.action.is_simple() { Skip::RestOfQuery } else { Skip::UntilSync };
         self.abort();
     }
 }

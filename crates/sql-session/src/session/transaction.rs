@@ -8,9 +8,9 @@ use sql_types::{Reservation, Result};
 
 use super::Session;
 use crate::Event;
+use crate::output::Replay;
 use crate::portal::{Lifetime, Tag};
 use crate::settings::Saved;
-use crate::wire::Replay;
 
 /// What ends the present transaction.
 #[derive(Clone, Copy, PartialEq, Eq)]

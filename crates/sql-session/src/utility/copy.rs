@@ -8,6 +8,7 @@ use sql_functions::Environment;
 use sql_system::Found;
 use sql_types::text::quote_identifier;
 use sql_types::{Error, Oid, Result, Type, bail};
+use sql_wire::Response;
 
 use super::copy_options::layout;
 use super::{Outcome, child, constant_text};
@@ -121,7 +122,10 @@ impl Session {
         let execution = self.new_execution(&planned, Vec::new(), &scope)?;
         let layout = layout(statement, target.columns)?;
         self.confirm().await?;
-        self.output.begin_copy_in(layout.format == Format::Binary, layout.columns.len());
+        self.output.push(Response::CopyIn {
+            is_binary: layout.format == Format::Binary,
+            columns: layout.columns.len(),
+        });
         Ok(Outcome::Receives(Box::new(CopyIn {
             execution,
             text,

@@ -2,12 +2,12 @@
 
 use pg_query::protobuf::{DeclareCursorStmt, FetchDirection, FetchStmt};
 use sql_types::{Error, Result, Type, Value, bail, error};
+use sql_wire::Formats;
 
 use super::control::needs_block;
 use super::{Outcome, child};
 use crate::portal::{Lifetime, Portal, Progress, Tag};
 use crate::session::{Block, Layout};
-use crate::wire::Formats;
 use crate::{Session, reserve};
 
 /// The bits of `DeclareCursorStmt::options`.

@@ -15,13 +15,13 @@ use std::sync::Arc;
 use pg_query::NodeEnum;
 use pg_query::protobuf::{DefElem, KeywordKind, Node, a_const};
 use sql_types::{Error, Result, Type, Value, bail};
+use sql_wire::Column;
 
 use crate::Session;
 use crate::portal::{Lifetime, Progress, Rows, Source, Tag};
 use crate::session::{Block, CopyIn, Ending};
 use crate::settings::boolean;
 use crate::statement::{Tree, Verb};
-use crate::wire::Column;
 
 /// What has come of a statement.
 pub(crate) enum Outcome {

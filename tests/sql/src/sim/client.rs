@@ -10,10 +10,11 @@ use std::time::Duration;
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
 use rand::RngExt;
-use sql_session::{Event, Gateway, Login, Pause, Request, Session, Signal};
+use sql_session::{Event, Gateway, Login, Pause, Session, Signal};
 use sql_txn::Database;
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Result, error};
+use sql_wire::{Kind, Request};
 use tokio_postgres::fallible_iterator::FallibleIterator;
 
 use super::store::{Cluster, Link};
@@ -123,16 +124,17 @@ impl Client {
         if let Some((copy, data)) = sql.split_once('\n').filter(|_| sql.starts_with("COPY")) {
             // Spaces make it large enough for a load, and its pieces end within lines.
             let data = data.replace('\n', &format!("{:300}\n", ""));
-            let pieces =
-                data.as_bytes().chunks(400).map(|piece| request(b'd', String::from_utf8_lossy(piece).into()));
-            let requests =
-                [Request::query(copy)].into_iter().chain(pieces).chain([request(b'c', String::new())]);
+            let pieces = data
+                .as_bytes()
+                .chunks(400)
+                .map(|piece| request(Kind::CopyData, String::from_utf8_lossy(piece).into()));
+            let requests = [query(copy)].into_iter().chain(pieces).chain([Request::CopyDone]);
             return self.send(requests.collect(), transaction).await;
         }
         // The columns of a prepared statement must not change, and it cannot be a script.
         let Some(prepared) = self.prepared.as_ref().filter(|_| !sql.contains(" *") && !sql.contains(';'))
         else {
-            return self.send(vec![Request::query(sql)], transaction).await;
+            return self.send(vec![query(sql)], transaction).await;
         };
         let known = prepared.get(sql).cloned();
         let name =
@@ -169,9 +171,9 @@ impl Client {
 
     async fn handle(&mut self, requests: Vec<Request>, transaction: Option<usize>) {
         let (mut requests, cluster) = (requests.into_iter().peekable(), &self.socket.cluster);
-        while let Some(mut request) = requests.next() {
-            request.precedes_sync = requests.peek().is_some_and(|next| next.kind == b'S');
-            let mut handled = pin!(self.session.handle(request));
+        while let Some(request) = requests.next() {
+            let precedes_sync = matches!(requests.peek(), Some(Request::Sync));
+            let mut handled = pin!(self.session.handle(request, precedes_sync));
             let handled = poll_fn(|context| {
                 cluster.state().running = transaction;
                 let poll = handled.as_mut().poll(context);
@@ -183,24 +185,28 @@ impl Client {
     }
 }
 
-fn request(kind: u8, body: String) -> Request {
-    Request { kind, body: body.into(), precedes_sync: false }
+fn request(kind: Kind, body: String) -> Request {
+    Request::decode(kind, body.into())
+}
+
+pub fn query(sql: &str) -> Request {
+    Request::Query(sql.into())
 }
 
 pub fn parse(statement: &str, sql: &str) -> Request {
-    request(b'P', format!("{statement}\0{sql}\0\0\0"))
+    request(Kind::Parse, format!("{statement}\0{sql}\0\0\0"))
 }
 
 pub fn bind(portal: &str, statement: &str) -> Request {
-    request(b'B', format!("{portal}\0{statement}\0\0\0\0\0\0\0"))
+    request(Kind::Bind, format!("{portal}\0{statement}\0\0\0\0\0\0\0"))
 }
 
 pub fn execute(portal: &str) -> Request {
-    request(b'E', format!("{portal}\0\0\0\0\0"))
+    request(Kind::Execute, format!("{portal}\0\0\0\0\0"))
 }
 
 pub fn sync() -> Request {
-    request(b'S', String::new())
+    Request::Sync
 }
 
 fn decode(received: &mut BytesMut) -> Response {

@@ -1,13 +1,14 @@
 //! The answers for a client, and what it has seen of the present transaction.
 //!
-//! A replay produces all answers of its transaction again. Those that the client never got are simply replaced. Those
-//! that it got are not sent twice, but compared by their hash.
+//! A replay produces all answers of its transaction again. Responses that the client never received are
+//! simply replaced. The others are not sent twice, but compared by their hash.
 
+use std::fmt::Display;
 use std::future::poll_fn;
 
-use sql_types::{Budget, Reservation, Result, Value, bail};
+use sql_types::{Budget, Context, Reservation, Result, Value, bail};
+use sql_wire::{Column, Formats, Response, RowEncoder};
 
-use super::response::set_length;
 use crate::Client;
 use crate::mutant::{Mutant, planted};
 
@@ -15,16 +16,20 @@ use crate::mutant::{Mutant, planted};
 const BUFFER_BYTES: usize = 32 << 10;
 /// The size of the largest row that is sent, in bytes.
 const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
-/// The type of the message that carries a row.
-pub(super) const DATA_ROW: u8 = b'D';
-/// The same for `COPY`.
-const COPY_DATA: u8 = b'd';
 
 pub(crate) fn check_row_size(bytes: usize) -> Result<()> {
     if bytes > ROW_BYTES {
         bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
     }
     Ok(())
+}
+
+/// Reserves the part of a buffer's capacity that does not count as part of its connection.
+fn reserve(memory: &mut Reservation, capacity: usize) -> Result<()> {
+    match capacity.saturating_sub(2 * BUFFER_BYTES + memory.bytes()) {
+        0 => Ok(()),
+        more => memory.grow(more),
+    }
 }
 
 /// How far a replay has come.
@@ -57,8 +62,6 @@ pub(crate) struct Output {
     /// The text of one value.
     scratch: String,
     memory: Reservation,
-    /// The size of `memory`.
-    reserved: usize,
 }
 
 impl Output {
@@ -76,42 +79,51 @@ impl Output {
             replay_hash: blake3::Hasher::new(),
             scratch: String::new(),
             memory: budget.reserve(),
-            reserved: 0,
         }
     }
 
     /// Adds a message of a bounded size.
-    pub(super) fn message(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
-        let start = self.open(kind);
-        body(&mut self.buffer);
-        self.close(start);
+    pub fn push(&mut self, response: Response<'_>) {
+        let start = self.buffer.len();
+        response.encode(&mut self.buffer);
+        self.count(start, matches!(response, Response::CopyData(_)));
     }
 
-    /// Adds a message with a number of parts. Each counts against the budget. If one fails, nothing is added.
-    pub(super) fn large_message(
+    /// Adds the message that ends a statement.
+    pub fn complete(&mut self, tag: impl Display) {
+        self.push(Response::CommandComplete(&tag));
+    }
+
+    /// Adds a row of a result. Each value counts against the budget. After an error, nothing has been added.
+    pub fn row(
         &mut self,
-        kind: u8,
-        parts: usize,
-        mut part: impl FnMut(usize, &mut Vec<u8>, &mut String) -> Result<()>,
+        row: &[Value],
+        columns: &[Column],
+        formats: &Formats,
+        context: Context<'_>,
     ) -> Result<()> {
-        let start = self.open(kind);
-        self.buffer.extend((parts as u16).to_be_bytes());
-        let result = (0..parts).try_for_each(|position| {
-            part(position, &mut self.buffer, &mut self.scratch)?;
-            check_row_size(self.buffer.len() - start)?;
-            self.reserve()
+        let start = self.buffer.len();
+        let mut encoder = RowEncoder::new(&mut self.buffer, row.len().min(columns.len()));
+        let result = row.iter().zip(columns).enumerate().try_for_each(|(position, (value, column))| {
+            if formats.is_binary(position) {
+                encoder.binary(value, column.ty, context)?;
+            } else {
+                encoder.text(value, column.ty, context, &mut self.scratch)?;
+            }
+            check_row_size(encoder.row_bytes())?;
+            reserve(&mut self.memory, encoder.buffer_bytes())
         });
+        let result = result.map(|()| encoder.finish());
         if self.scratch.capacity() > BUFFER_BYTES {
             self.scratch = String::new();
         }
         match result {
-            Ok(()) => self.close(start),
+            Ok(()) => self.count(start, true),
             Err(_) => {
                 self.buffer.truncate(start);
                 self.buffer.shrink_to(2 * BUFFER_BYTES);
-                let needed = self.buffer.capacity().saturating_sub(2 * BUFFER_BYTES).min(self.reserved);
-                self.memory.shrink(self.reserved - needed);
-                self.reserved = needed;
+                let needed = self.buffer.capacity().saturating_sub(2 * BUFFER_BYTES);
+                self.memory.shrink(self.memory.bytes().saturating_sub(needed));
             }
         }
         result
@@ -119,31 +131,16 @@ impl Output {
 
     /// Adds a row of `COPY TO`. It stays even if there is no memory for it.
     pub fn copy_data(&mut self, row: &[u8]) -> Result<()> {
-        self.message(COPY_DATA, |out| out.extend(row));
-        self.reserve()
+        self.push(Response::CopyData(row));
+        reserve(&mut self.memory, self.buffer.capacity())
     }
 
-    fn reserve(&mut self) -> Result<()> {
-        let more = self.buffer.capacity().saturating_sub(2 * BUFFER_BYTES + self.reserved);
-        if more > 0 {
-            self.memory.grow(more)?;
-            self.reserved += more;
-        }
-        Ok(())
-    }
-
-    fn open(&mut self, kind: u8) -> usize {
-        let start = self.buffer.len();
-        self.buffer.extend([kind, 0, 0, 0, 0]);
-        start
-    }
-
-    fn close(&mut self, start: usize) {
-        set_length(&mut self.buffer, start + 1, 0);
+    /// Counts the message that begins at `start`. If a replay only repeats the message, it is compared and removed.
+    fn count(&mut self, start: usize, is_row: bool) {
         match self.replay {
             Replay::Done => {
                 self.unsent += 1;
-                if matches!(self.buffer[start], DATA_ROW | COPY_DATA) {
+                if is_row {
                     self.last_row = self.sent + self.unsent;
                 }
                 return;
@@ -190,7 +187,6 @@ impl Output {
         if self.buffer.capacity() > 2 * BUFFER_BYTES {
             self.buffer = Vec::new();
             self.memory.clear();
-            self.reserved = 0;
         }
         Ok(())
     }
