@@ -166,7 +166,7 @@ impl Client {
 
     /// Runs statements in the simple protocol, and returns the response in full.
     pub async fn query(&mut self, sql: &str) -> crate::Response {
-        self.exchange(vec![Request::query(sql)]).await
+        self.exchange(vec![query(sql)]).await
     }
 
     async fn handle(&mut self, requests: Vec<Request>, transaction: Option<usize>) {
