@@ -13,7 +13,7 @@ fn open(has_tree: bool) -> (DB, TempDir) {
     let (folder, mut options) = (TempDir::new().unwrap(), Options::default());
     options.create_if_missing(true);
     if has_tree {
-        memtable::install(&mut options);
+        rocksdb_ext::memtable::install(&mut options);
     }
     (DB::open(&options, folder.path()).unwrap(), folder)
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rocksdb::compaction_filter::CompactionFilter;
 use rocksdb::{CompactionDecision, Options};
+use rocksdb_ext::compaction_filter;
 use storage::garbage::{Collector, Filter};
 
 use crate::disk::Cause;

@@ -48,7 +48,7 @@ pub(super) struct Removals {
     space_row: usize,
 }
 
-impl compaction_trigger::Trigger for Removals {
+impl rocksdb_ext::compaction_trigger::Trigger for Removals {
     fn new(is_youngest: bool) -> Self {
         Self { is_youngest, ..Self::default() }
     }
@@ -73,9 +73,9 @@ impl compaction_trigger::Trigger for Removals {
 
 #[cfg(test)]
 mod tests {
-    use compaction_trigger::Trigger;
     use keys::Timestamp;
     use rocksdb::WriteBatch;
+    use rocksdb_ext::compaction_trigger::Trigger;
     use storage::FIRST_RANGE;
     use storage::key::{Local, local, version};
     use tempfile::TempDir;

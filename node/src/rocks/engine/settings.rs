@@ -4,6 +4,7 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType, LruCacheOptions, Options,
     SliceTransform,
 };
+use rocksdb_ext::{compaction_trigger, compression_backoff, memtable, point_lookup};
 use storage::key::filter_prefix;
 
 use super::growth::MaxScale;

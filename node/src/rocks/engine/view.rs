@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions, Snapshot};
+use rocksdb_ext::point_lookup;
 use self_cell::self_cell;
 use storage::engine::{Cursor, EngineError, Span, View};
 

@@ -1,5 +1,0 @@
-//! Compiles the collector.
-
-fn main() {
-    rocksdb_build::compile();
-}

@@ -1,5 +1,0 @@
-//! Compiles the compressor.
-
-fn main() {
-    rocksdb_build::compile();
-}

@@ -1,5 +1,0 @@
-//! Compiles the adapter.
-
-fn main() {
-    rocksdb_build::compile();
-}

@@ -1,5 +1,0 @@
-//! Compiles the lookup, and the collector of the table property that it uses.
-
-fn main() {
-    rocksdb_build::compile();
-}
