@@ -328,7 +328,9 @@ pub(super) fn response(method: Method, reply: Response, session_expiry: Duration
         (Method::Hold, Response::Hold { id }) => ProtoResult::Hold(v1::HoldResponse { hold: id }),
         (Method::ReleaseHold, Response::Done) => ProtoResult::ReleaseHold(v1::ReleaseHoldResponse {}),
         (Method::RaiseBarrier, Response::Done) => ProtoResult::RaiseBarrier(v1::RaiseBarrierResponse {}),
-        (Method::EtcdCommand, Response::Etcd(outcome)) => ProtoResult::Etcd(wire::pack_outcome(*outcome)),
+        (Method::EtcdCommand, Response::Etcd(outcome)) => {
+            ProtoResult::Etcd(wire::Outcome::of(*outcome).pack())
+        }
         (Method::CloseSession, Response::Done) => ProtoResult::CloseSession(v1::CloseSessionResponse {}),
         (Method::Settle, Response::Settled(outcome)) => {
             ProtoResult::Settle(v1::SettleResponse { answer: outcome.map(of_any_write) })

@@ -77,7 +77,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
         }
     }
 
-    fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Response>) {
+    pub(super) fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Response>) {
         if let Some(refused) = self.late_refusal(kept.as_ref(), &reply) {
             self.executor.0.book.guard().tally().refused(&refused);
             return self.refuse(errors::refused(&refused));

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use access::Caller;
 use proto::v1::batch_item::Request as ProtoRequest;
 use proto::v1::batch_result::Result as ProtoResult;
-use proto::v1::{BatchItem, BatchResult, ErrorDetail, EtcdCommand};
+use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
+use store::command::etcd::Command;
 use store::command::request::{RequestError, Requester};
 use store::types::{ClusterVersion, Owner};
 use tokio::sync::watch;
@@ -20,7 +21,7 @@ use super::router::Destination;
 use super::sql_keys;
 use super::times::RequestTimes;
 use crate::errors;
-use crate::etcd::wire;
+use crate::etcd::wire::{self, Asked, Outcome};
 use crate::guard::Call;
 use crate::net::{Answers, Remote, ResponseMemory};
 use crate::store_loop::{Applied, Handle, RequestSender, Summary};
@@ -128,24 +129,31 @@ impl Executor {
         {
             return then(refusal(id, error));
         }
-        self.dispatch(call, caller, (id, deadline_millis), begun, sql_keys::spared_by(request), then);
+        let request = sql_keys::spared_by(request);
+        let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
+        let dispatch =
+            Dispatch { id, deadline_millis, range, ..self.dispatch(call, caller, method, begun, then) };
+        dispatch.go(other, request);
     }
 
-    /// Executes a command of etcd's API, whose rights are already checked.
+    /// Executes a command of etcd's API, whose rights are already checked. `command` is the converted form of `asked`.
     pub(crate) fn run_etcd(
         &self,
         call: &Call,
-        command: EtcdCommand,
-        patience: Duration,
-        then: impl FnOnce(BatchResult) + Send + 'static,
+        asked: &Arc<Asked>,
+        command: &Command,
+        timeout: Duration,
+        then: impl FnOnce(Result<Outcome, ErrorDetail>) + Send + 'static,
     ) {
-        let (times, begun) = (Arc::clone(&self.0.times), Instant::now());
+        let (times, method, begun) = (Arc::clone(&self.0.times), Method::EtcdCommand, Instant::now());
         let then = move |result| {
-            times.add(Method::EtcdCommand, begun.elapsed());
+            times.add(method, begun.elapsed());
             then(result);
         };
-        let millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX).max(1);
-        self.dispatch(call, call.caller().clone(), (0, millis), begun, ProtoRequest::Etcd(command), then);
+        let deadline_millis = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX).max(1);
+        let Destination { range, other } = Destination::of_etcd(&self.0.summary.borrow());
+        let dispatch = self.dispatch(call, call.caller().clone(), method, begun, then);
+        Dispatch { deadline_millis, range, ..dispatch }.go_etcd(other, Arc::clone(asked), command);
     }
 
     pub(crate) fn note_etcd_read(&self, begun: Instant) {
@@ -157,31 +165,28 @@ impl Executor {
         self.0.requests.clone()
     }
 
-    fn dispatch(
+    /// Returns the dispatch of a caller's request, still without an id, a deadline or a range.
+    fn dispatch<F>(
         &self,
         call: &Call,
         caller: Caller,
-        (id, deadline_millis): (u64, u32),
+        method: Method,
         begun: Instant,
-        request: ProtoRequest,
-        then: impl FnOnce(BatchResult) + Send + 'static,
-    ) {
-        let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
-        let method = Method::of(&request);
-        let dispatch = Dispatch {
+        then: F,
+    ) -> Dispatch<F> {
+        Dispatch {
             executor: self.clone(),
-            id,
+            id: 0,
             method,
             begun,
-            deadline_millis,
+            deadline_millis: 0,
             by: if method.is_write() { requester(&caller, call) } else { Requester::default() },
             caller,
             checked_by: call.gate().rules.version(),
-            range,
+            range: None,
             redirects: 0,
             then,
-        };
-        dispatch.go(other, request);
+        }
     }
 
     /// Executes a read for the node itself, which serves many callers at once and checks their rights on its own.

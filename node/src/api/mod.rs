@@ -6,7 +6,7 @@
 //!   Forward    ─┘   one request   └─ all others ───────────► RequestSender ► store loop
 //! ```
 //!
-//! Every call becomes an item of a batch, so that all requests take the same path. `router` picks the
+//! Every native call becomes an item of a batch, so that all of them take the same path. `router` picks the
 //! first node by a copy of the directory, and `dispatch` follows the hints of the stores if that was out of date.
 //! `Kv.Watch` makes reads of its own, which take that path as well.
 
@@ -14,6 +14,7 @@ mod batch;
 mod cluster;
 mod convert;
 mod dispatch;
+mod etcd;
 mod executor;
 mod forward;
 mod kv;

@@ -1,8 +1,8 @@
 //! Decides which node gets a request first.
 
-use proto::v1::Consistency;
 use proto::v1::batch_item::Request;
 use proto::v1::consistency::Level;
+use proto::v1::{Consistency, EtcdCommand};
 use raft::{NodeId, RangeId};
 use storage::FIRST_RANGE;
 
@@ -32,6 +32,11 @@ impl Destination {
             (None, summary.leader.filter(|_| Method::of(request).needs_leader()))
         };
         Self { range, other: leader.filter(|leader| *leader != me) }
+    }
+
+    /// Returns the destination of all commands of etcd's API.
+    pub(super) fn of_etcd(summary: &Summary) -> Self {
+        Self::of(&Request::Etcd(EtcdCommand::default()), summary)
     }
 }
 

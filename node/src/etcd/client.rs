@@ -7,9 +7,8 @@ use access::{Check, Missing};
 use etcd_proto::etcdserverpb as pb;
 use futures_util::Stream;
 use prost::Message;
-use proto::v1::batch_result::Result as ProtoResult;
+use proto::v1::ErrorDetail;
 use proto::v1::error_detail::Kind;
-use proto::v1::{ErrorDetail, EtcdCommand};
 use store::command::etcd::{Command, KeyRange, MAX_REQUEST_BYTES, Operation, Revision, Txn};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -137,7 +136,8 @@ impl Client {
     /// Like [`Client::run`], if the command is already converted.
     pub(super) async fn run_as(&mut self, asked: Asked, command: &Command) -> Result<Outcome, Status> {
         self.authorize(|check| rights::of_command(command, check))?;
-        let packed = asked.pack()?;
+        asked.check_size()?;
+        let asked = Arc::new(asked);
         let deadline = Instant::now() + self.etcd.0.node.patience;
         let room = self.room_for_result(command, deadline).await?;
         // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
@@ -145,7 +145,7 @@ impl Client {
             if room.is_some() && !self.answers.admits_any_size() {
                 self.await_memory(|| self.answers.admits_any_size()).await?;
             }
-            let error = match self.attempt(packed.clone(), deadline).await? {
+            let error = match self.attempt(&asked, command, deadline).await? {
                 Ok(outcome) => break outcome,
                 Err(error) => error,
             };
@@ -184,22 +184,23 @@ impl Client {
         }
     }
 
-    /// The inner error is one of the way, or of the store. The outer one is final.
+    /// Sends the command once. The outer error is final. The inner error comes from the transport or the store, and may
+    /// allow another attempt.
     async fn attempt(
         &self,
-        packed: EtcdCommand,
+        asked: &Arc<Asked>,
+        command: &Command,
         deadline: Instant,
     ) -> Result<Result<Outcome, ErrorDetail>, Status> {
-        let (answered, answer) = oneshot::channel();
-        let patience = deadline.saturating_duration_since(Instant::now());
+        let (sender, result) = oneshot::channel();
+        let time_left = deadline.saturating_duration_since(Instant::now());
         self.etcd
             .0
             .executor
-            .run_etcd(&self.call, packed, patience, |answer| _ = answered.send(answer.result));
-        match timeout_at(deadline, answer).await {
-            Ok(Ok(Some(ProtoResult::Etcd(outcome)))) => Outcome::unpack(outcome).map(Ok),
-            Ok(Ok(Some(ProtoResult::Error(error)))) => Ok(Err(error)),
-            Ok(Ok(_)) => Err(errors::mismatch()),
+            .run_etcd(&self.call, asked, command, time_left, |result| _ = sender.send(result));
+        match timeout_at(deadline, result).await {
+            Ok(Ok(Ok(outcome))) => outcome.into_result().map(Ok),
+            Ok(Ok(Err(error))) => Ok(Err(error)),
             Ok(Err(_)) | Err(_) => Err(errors::timed_out()),
         }
     }

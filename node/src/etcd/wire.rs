@@ -1,11 +1,12 @@
-//! Commands and their outcomes as they travel to the leader and back. Nodes of different versions exchange them, so the
+//! Commands and their outcomes as they are forwarded to the leader and back. Nodes of different versions exchange them, so the
 //! numbers of the fields must stay.
 
 use access::Caller;
 use bytes::Bytes;
 use etcd_proto::etcdserverpb as pb;
 use prost::{Message, Oneof};
-use proto::v1::{ErrorDetail, EtcdCommand};
+use proto::v1::batch_result::Result as ProtoResult;
+use proto::v1::{BatchResult, ErrorDetail, EtcdCommand};
 use store::command::etcd::{Answer, Command, Error, MAX_REQUEST_BYTES, Response, Revision};
 use tonic::{Code, Status};
 
@@ -15,7 +16,7 @@ use crate::guard::Call;
 use crate::net::parts_of_etcd;
 
 #[derive(Clone, PartialEq, Oneof)]
-pub(super) enum Asked {
+pub(crate) enum Asked {
     #[prost(message, tag = "1")]
     Txn(pb::TxnRequest),
     #[prost(int64, tag = "2")]
@@ -40,7 +41,7 @@ struct Envelope {
 
 /// An error, or the fields of the answer that the command has.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Outcome {
+pub(crate) struct Outcome {
     #[prost(int32, tag = "1")]
     code: i32,
     #[prost(string, tag = "2")]
@@ -68,12 +69,16 @@ impl Asked {
         })
     }
 
-    pub(super) fn pack(self) -> Result<EtcdCommand, Status> {
-        let (is_keep_alive, envelope) = (matches!(self, Self::KeepAlive(_)), Envelope { asked: Some(self) });
-        if envelope.encoded_len() > MAX_REQUEST_BYTES {
-            return Err(errors::request_too_large());
-        }
-        Ok(EtcdCommand { encoded: envelope.encode_to_vec().into(), is_keep_alive })
+    /// Fails if the command is too large. The leader applies the same limit to a command that it does not have to encode.
+    pub(super) fn check_size(&self) -> Result<(), Status> {
+        if self.encoded_len() > MAX_REQUEST_BYTES { Err(errors::request_too_large()) } else { Ok(()) }
+    }
+
+    /// Encodes the command as an [`Envelope`], for another node.
+    pub(crate) fn pack(&self) -> EtcdCommand {
+        let mut encoded = Vec::with_capacity(self.encoded_len());
+        self.encode(&mut encoded);
+        EtcdCommand { encoded: encoded.into(), is_keep_alive: matches!(self, Self::KeepAlive(_)) }
     }
 }
 
@@ -99,36 +104,50 @@ pub(crate) fn check_forwarded(call: &Call, caller: &Caller, packed: &EtcdCommand
     call.check_needs(caller, |check| rights::of_command(&command, check)).map_err(|refusal| refused(&refusal))
 }
 
-/// Encodes the reply of the store.
-pub(crate) fn pack_outcome(outcome: Result<Response, Error>) -> Bytes {
-    let mut packed = Outcome::default();
-    match outcome {
-        Ok(Response { revision, answer }) => {
-            packed.revision = revision;
-            match answer {
-                Answer::Txn(result) => packed.txn = Some(convert::txn_response(result)),
-                Answer::Lease { id, ttl: granted_ttl, remaining: ttl, keys } => {
-                    packed.lease =
-                        Some(pb::LeaseTimeToLiveResponse { header: None, id, ttl, granted_ttl, keys });
-                }
-                Answer::Leases(ids) => packed.leases = ids,
-                Answer::Done => {}
-            }
-        }
-        Err(error) => {
-            let status = errors::status(error);
-            (packed.code, packed.message) = (status.code().into(), status.message().to_owned());
-        }
-    }
-    packed.encode_to_vec().into()
-}
-
 impl Outcome {
-    pub(super) fn unpack(packed: Bytes) -> Result<Self, Status> {
-        let outcome = Self::decode(packed).map_err(|_| errors::mismatch())?;
-        match Code::from(outcome.code) {
-            Code::Ok => Ok(outcome),
-            code => Err(Status::new(code, outcome.message)),
+    /// Converts the response of the store.
+    pub(crate) fn of(result: Result<Response, Error>) -> Self {
+        let Response { revision, answer } = match result {
+            Ok(response) => response,
+            Err(error) => return Self::failed(&errors::status(error)),
+        };
+        let mut outcome = Self { revision, ..Self::default() };
+        match answer {
+            Answer::Txn(result) => outcome.txn = Some(convert::txn_response(result)),
+            Answer::Lease { id, ttl: granted_ttl, remaining: ttl, keys } => {
+                outcome.lease =
+                    Some(pb::LeaseTimeToLiveResponse { header: None, id, ttl, granted_ttl, keys });
+            }
+            Answer::Leases(ids) => outcome.leases = ids,
+            Answer::Done => {}
+        }
+        outcome
+    }
+
+    fn failed(status: &Status) -> Self {
+        Self { code: status.code().into(), message: status.message().to_owned(), ..Self::default() }
+    }
+
+    /// Encodes the outcome for the node that has forwarded the command.
+    pub(crate) fn pack(&self) -> Bytes {
+        self.encode_to_vec().into()
+    }
+
+    /// Decodes the result of a forwarded command.
+    pub(crate) fn unpack(result: BatchResult) -> Result<Self, ErrorDetail> {
+        let outcome = match result.result {
+            Some(ProtoResult::Error(error)) => return Err(error),
+            Some(ProtoResult::Etcd(packed)) => Self::decode(packed).ok(),
+            _ => None,
+        };
+        Ok(outcome.unwrap_or_else(|| Self::failed(&errors::mismatch())))
+    }
+
+    /// Fails if the outcome is an error.
+    pub(super) fn into_result(self) -> Result<Self, Status> {
+        match Code::from(self.code) {
+            Code::Ok => Ok(self),
+            code => Err(Status::new(code, self.message)),
         }
     }
 }
