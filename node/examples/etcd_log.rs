@@ -5,11 +5,11 @@ use std::error::Error;
 use std::io::Write;
 use std::path::PathBuf;
 
-use node::log_store::{DiskLogStore, LogSettings};
 use raft::{Entry, LogIndex, Payload};
 use serde_json::{Value, json};
 use storage::FIRST_RANGE;
 use storage::log_store::{LogReader, LogStore};
+use storage_rocks::log_store::{DiskLogStore, LogSettings};
 use store::command::effects::{Body, decode};
 use store::command::etcd::{Change, Update};
 

@@ -14,9 +14,6 @@
 //!   process                 threads, locks, exit codes, logging
 //!   store_loop              the thread that owns the store, and the threads that wait for the disk
 //!   config                  settings, and how memory and disk are divided
-//!   log_store               the Raft logs on disk
-//!   rocks                   the data in RocksDB, and the logs in the format of the releases
-//!   disk                    durable folders, marks, and failures of storage
 //! ```
 
 #![allow(clippy::result_large_err, reason = "a `Termination` is returned once, when the process ends")]
@@ -25,18 +22,15 @@ pub mod admin;
 pub mod api;
 pub mod command;
 pub mod config;
-pub mod disk;
 mod errors;
 pub mod etcd;
 pub mod guard;
 mod halted;
 pub mod health;
 mod hex;
-pub mod log_store;
 pub mod metrics;
 pub mod net;
 pub mod process;
-pub mod rocks;
 pub mod server;
 pub mod store_loop;
 pub mod transport;

@@ -3,9 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail")]
 
 mod api;
-mod log_store;
 mod ops;
-mod rocks;
 mod store_loop;
-mod strace;
 mod transport;

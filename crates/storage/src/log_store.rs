@@ -89,6 +89,17 @@ pub enum LogStoreError {
     /// The disk is full.
     #[error("the disk is full: the log cannot be written; free space or grow the volume")]
     NoSpace,
+    /// The log has the format of an earlier release, and the disk is too full to convert it.
+    #[error(
+        "the disk is too full to convert the log of an earlier version: that takes about {needed} bytes, and {free} \
+         are free. The log is unchanged: free space or grow the volume, and start this node again"
+    )]
+    NoSpaceToMigrate {
+        /// The free space that the conversion needs, in bytes.
+        needed: u64,
+        /// The free space, in bytes.
+        free: u64,
+    },
     /// The data read differ from the data written (exit code 70).
     #[error("the log is damaged: {detail}; replace this node, its peers have good copies")]
     Corruption {

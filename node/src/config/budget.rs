@@ -2,8 +2,8 @@
 //! (`docs/operate/sizing.md`).
 
 use super::{Config, Size};
-use crate::log_store::MAX_SEGMENT;
-use crate::rocks::{MEMTABLES, MaxScale, Pieces, WAITING_MEMTABLES};
+use storage_rocks::log_store::MAX_SEGMENT;
+use storage_rocks::{MEMTABLES, Pieces, WAITING_MEMTABLES};
 
 /// The smallest budget that can be configured. If the machine or cgroup has less memory, the node uses this much
 /// anyway.
@@ -12,13 +12,11 @@ pub const MIN_MEMORY: Size = Size(192 << 20);
 const MAX_DATA_MEMTABLE: usize = 40 << 20;
 /// Later they grow to this many times their size. After a crash, a node applies their content again.
 const MAX_SCALE: f64 = 5.0;
-/// Entries that the log drops while they are in a memtable are never written to a table. This one is as large as the log
-/// can become before it is compacted.
-const MAX_LOG_MEMTABLE: usize = 64 << 20;
+/// As large as the log of a range can become before it is compacted.
+const MAX_LOG_BUFFERS: usize = 64 << 20;
 const MIN_MEMTABLE: usize = 2 << 20;
 const MAX_UNCOMMITTED: usize = 64 << 20;
 const MAX_LOG_CACHE: usize = 16 << 20;
-const MAX_LOG_BLOCKS: usize = 4 << 20;
 const MAX_INBOXES: usize = 256 << 20;
 const MAX_WATCHES: usize = 128 << 20;
 const MAX_ETCD_RESPONSE: usize = 1 << 30;
@@ -47,10 +45,8 @@ pub struct Budget {
     pub block_cache: usize,
     /// One of four memtables for the data.
     pub data_memtable: usize,
-    /// One of four memtables for the log.
-    pub log_memtable: usize,
-    /// The cache for blocks of the log.
-    pub log_blocks: usize,
+    /// The index and the write buffer of the log.
+    pub log_buffers: usize,
     /// Requests, envelopes and answers that wait in queues, all queues together.
     pub inboxes: usize,
     /// Own proposals that are not committed yet, or requests being forwarded to the leader. The same amount again is
@@ -83,8 +79,7 @@ impl Budget {
             disk,
             block_cache: config.block_cache_bytes.map_or(memory / 4, |size| size.0),
             data_memtable: memtable(MAX_DATA_MEMTABLE),
-            log_memtable: memtable(MAX_LOG_MEMTABLE),
-            log_blocks: (memory / 64).min(MAX_LOG_BLOCKS),
+            log_buffers: memtable(MAX_LOG_BUFFERS),
             inboxes: (memory / 8).min(MAX_INBOXES),
             uncommitted: (memory / 16).min(MAX_UNCOMMITTED).min(of_disk(UNCOMMITTED)).max(least),
             log_cache: (memory / 64).min(MAX_LOG_CACHE),
@@ -98,15 +93,15 @@ impl Budget {
     /// Returns the sum of all shares of the memory.
     #[must_use]
     pub fn accounted(&self) -> usize {
-        let memtables = MEMTABLES * (self.data_memtable + self.log_memtable);
-        let log = self.log_blocks + self.log_cache;
+        let memtables = MEMTABLES * self.data_memtable;
+        let log = self.log_buffers + self.log_cache;
         self.block_cache + memtables + self.inboxes + 2 * self.uncommitted + log
     }
 
-    /// Returns the size of a segment of the log. The reserve that is meant for the log's tables covers segments, too.
+    /// Returns the size of a segment of the log.
     #[must_use]
     pub fn log_segment(&self) -> usize {
-        self.log_memtable.min(MAX_SEGMENT)
+        self.log_buffers.min(MAX_SEGMENT)
     }
 
     /// Returns the maximum size of a response of etcd's API. Its requests in progress may take as much, too.
@@ -125,15 +120,8 @@ impl Budget {
     /// Returns how many times their size the memtables and the young levels of a large database may have. They only take
     /// what is left over of the memory and of the reserve.
     #[must_use]
-    pub fn max_scale(&self) -> MaxScale {
-        // Segments keep the share of one memtable, for their index and their buffer.
-        let inherited = (MEMTABLES - 1) * self.log_memtable;
-        let [beside_log, alone] = [0, inherited].map(|unused| self.scale_beside(self.accounted() - unused));
-        MaxScale { beside_log, alone }
-    }
-
-    fn scale_beside(&self, used_memory: usize) -> f64 {
-        let spare_memory = (self.memory / 4 * 3).saturating_sub(used_memory);
+    pub fn max_scale(&self) -> f64 {
+        let spare_memory = (self.memory / 4 * 3).saturating_sub(self.accounted());
         // Writes stop before the last memtable exceeds its first size.
         let memory = spare_memory as f64 / (WAITING_MEMTABLES * self.data_memtable) as f64;
         let spare_disk = self.reserve() - self.least_reserve() as u64;
@@ -143,10 +131,11 @@ impl Budget {
 
     fn least_reserve(&self) -> usize {
         let data = Pieces::new(self.data_memtable, self.table);
-        let log = Pieces::new(self.log_memtable, self.log_memtable);
+        // The segments that wait to be cleaned or recycled get as much space as a database with pieces of this size.
+        let log = Pieces::new(self.log_buffers, self.log_buffers);
         // A memtable takes whole batches, so the last one can exceed its size.
         let last_batches = MEMTABLES * raft::Settings::default().apply_bytes;
-        // In the write-ahead log, then in the log's tables, then in those of the data.
+        // In a segment, in the copy that the log's cleaner makes, and in the tables of the data.
         let in_flight = 3 * self.uncommitted;
         data_reserve(data) + last_batches + COMPACTIONS * log.compaction() + log.flush() + in_flight
     }
@@ -183,30 +172,26 @@ mod tests {
             (0..8).flat_map(|shift| [1, 16, 100, 1_000].map(|disk| (MIN_MEMORY.0 << shift, disk)))
         {
             let budget = budget(memory, disk * GIB);
-            let MaxScale { beside_log, alone } = budget.max_scale();
-            for (scale, unused_by_log) in [(beside_log, 0), (alone, 3 * budget.log_memtable)] {
-                let [data_memtable, table] =
-                    [budget.data_memtable, budget.table].map(|bytes| (bytes as f64 * scale) as usize);
-                let grown = Budget { data_memtable, table, ..budget };
-                let unused_in_last = data_memtable - budget.data_memtable;
-                assert!(grown.accounted() - unused_by_log - unused_in_last <= memory / 4 * 3, "{grown:?}");
-                assert_eq!(grown.reserve(), budget.reserve(), "{grown:?}");
-            }
+            let [data_memtable, table] = [budget.data_memtable, budget.table]
+                .map(|bytes| (bytes as f64 * budget.max_scale()) as usize);
+            let grown = Budget { data_memtable, table, ..budget };
+            let unused_in_last = data_memtable - budget.data_memtable;
+            assert!(grown.accounted() - unused_in_last <= memory / 4 * 3, "{grown:?}");
+            assert_eq!(grown.reserve(), budget.reserve(), "{grown:?}");
         }
-        let scales = |(memory, disk): (usize, u64)| {
-            let MaxScale { beside_log, alone } = budget(memory << 20, disk * GIB).max_scale();
-            [beside_log, alone].map(|scale| (10.0 * scale).floor() / 10.0)
+        let scale = |(memory, disk): (usize, u64)| {
+            (10.0 * budget(memory << 20, disk * GIB).max_scale()).floor() / 10.0
         };
         assert_eq!(
-            [(4_096, 8), (4_096, 100), (1_024, 500), (2_048, 128), (2_048, 500), (4_096, 500)].map(scales),
-            [[1.0, 1.0], [1.9, 1.9], [1.4, 2.4], [2.6, 2.6], [3.1, 4.4], [5.0, 5.0]]
+            [(4_096, 8), (4_096, 100), (1_024, 500), (2_048, 128), (2_048, 500), (4_096, 500)].map(scale),
+            [1.0, 1.9, 2.4, 2.6, 4.4, 5.0]
         );
     }
 
     #[test]
     fn a_large_cache_leaves_no_room_to_grow() {
         let config = Config { block_cache_bytes: Some(Size(1 << 30)), ..Config::default() };
-        assert_eq!(Budget::of(&config, Size(2 << 30), 500 * GIB).max_scale().alone, 1.0);
+        assert_eq!(Budget::of(&config, Size(2 << 30), 500 * GIB).max_scale(), 1.0);
     }
 
     #[test]

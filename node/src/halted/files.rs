@@ -22,9 +22,9 @@ use prost::Message;
 use proto::admin::v1::{FoundingPlan, PrepareResponse};
 use recovery::plan::is_recovery;
 
-use crate::disk::{create_folder, delete, replace, sync_folder};
-use crate::rocks::{self, DATABASE_PARTS};
 use crate::store_loop::{ENGINE, LOG};
+use storage_rocks::disk::{create_folder, delete, replace, sync_folder};
+use storage_rocks::{DATABASE_PARTS, STAGED, link_copy};
 
 const HALTED: &str = "halted";
 const PLAN: &str = "plan";
@@ -113,7 +113,7 @@ impl Files {
     /// Makes the new data engine a copy of the old one, which must be closed. They share all large files.
     pub(super) fn copy_engine(&self) -> io::Result<()> {
         delete(&self.new_engine())?;
-        rocks::link_copy(&self.data.join(ENGINE), &self.new_engine())
+        link_copy(&self.data.join(ENGINE), &self.new_engine())
     }
 
     /// Returns an empty folder for the new log.
@@ -154,7 +154,7 @@ impl Files {
             }
         }
         // The new ranges have the ids of old ones, whose snapshots may be staged there.
-        delete(&self.data.join(ENGINE).join(rocks::STAGED))?;
+        delete(&self.data.join(ENGINE).join(STAGED))?;
         if self.plan()?.is_some_and(|plan| !is_recovery(&plan)) {
             self.delete_former_state()?;
         } else if self.path(PREPARED).try_exists()? {

@@ -18,9 +18,9 @@ use thiserror::Error;
 
 use super::Files;
 use crate::hex;
-use crate::log_store::DiskLogStore;
-use crate::rocks::RocksEngine;
 use crate::store_loop::{Fault, Offline};
+use storage_rocks::RocksEngine;
+use storage_rocks::log_store::DiskLogStore;
 
 /// Why a step was not taken.
 #[derive(Debug, Error)]

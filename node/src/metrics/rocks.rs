@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::page::{Labels, Page};
-use crate::rocks::{Gauge, Levels};
+use storage_rocks::{Gauge, Levels};
 
 /// The name, the help text and the value of a gauge.
 type Level = (&'static str, &'static str, fn(&Levels) -> f64);

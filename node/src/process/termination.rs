@@ -12,9 +12,9 @@ use store::range::{ApplyFault, StateError};
 use store::replica::{ExitCode, StoreFault};
 use store::snapshot::InstallError;
 
-use crate::disk::replace;
 use crate::hex;
 use crate::store_loop::Fault;
+use storage_rocks::disk::replace;
 
 /// The default path in Kubernetes.
 const DEFAULT_LOG: &str = "/dev/termination-log";

@@ -23,13 +23,13 @@ use crate::config::{Budget, Config, memory_limit};
 use crate::guard::Guard;
 use crate::halted::Files;
 use crate::health::{Readiness, observe};
-use crate::log_store::LogSettings;
 use crate::metrics::{Scrape, Sources};
 use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
 use crate::process::{DamageMark, Restart, RuntimeThread, Termination, limit_huge_pages, lock};
-use crate::rocks::EngineSettings;
 use crate::store_loop::{self, Handle, InboxLimits, Offline, Parts, Running};
 use crate::transport::{AddressBook, Mine, PeerAddresses, Senders, TransportCounters, introduce};
+use storage_rocks::EngineSettings;
+use storage_rocks::log_store::LogSettings;
 
 /// The maximum number of threads that serve clients. There is one for each core; more would not help, because a
 /// single thread decides on all requests.
@@ -315,10 +315,8 @@ fn offline(config: &Config, budget: &Budget) -> Offline {
         },
         log: LogSettings {
             segment_bytes: budget.log_segment(),
-            flush_bytes: (budget.data_memtable as f64 * budget.max_scale().alone) as usize,
-            memtable_bytes: budget.log_memtable,
-            cache_bytes: budget.log_blocks,
-            reserve_bytes: budget.reserve(),
+            flush_bytes: (budget.data_memtable as f64 * budget.max_scale()) as usize,
+            memtable_bytes: budget.log_buffers,
         },
     }
 }
@@ -339,8 +337,8 @@ fn budget(config: &Config, disk: u64) -> Budget {
         from = if config.memory_bytes.is_some() { "the configuration" } else { limit.from },
         block_cache_bytes = budget.block_cache,
         data_memtable_bytes = budget.data_memtable,
-        data_max_scale = budget.max_scale().alone,
-        log_memtable_bytes = budget.log_memtable,
+        data_max_scale = budget.max_scale(),
+        log_buffer_bytes = budget.log_buffers,
         inbox_bytes = budget.inboxes,
         uncommitted_bytes = budget.uncommitted,
         disk_bytes = budget.disk,

@@ -1,13 +1,12 @@
 //! What other threads have to know about the system range to interpret a reply.
 
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use storage::engine::Engine;
 use store::command::etcd::Revisions;
 use store::store::Store;
-use store::types::ClusterVersion;
 use store::watch::LocalKeys;
 use tokio::sync::watch;
 
@@ -17,7 +16,6 @@ use super::uptime;
 #[derive(Debug, Default)]
 pub(crate) struct Applied {
     barrier: AtomicU64,
-    cluster_version: AtomicU32,
     local_keys: Mutex<LocalKeys>,
     etcd: watch::Sender<EtcdApplied>,
 }
@@ -52,7 +50,6 @@ impl Applied {
             EtcdApplied { revisions: store.etcd_revisions(), leader_lost, ..before }
         });
         self.barrier.fetch_max(store.barrier(), Ordering::SeqCst);
-        self.cluster_version.store(store.cluster_version().0, Ordering::Relaxed);
         if let Some(layout) = store.layout().filter(|layout| layout.regions.has_local()) {
             self.local_keys().add(layout);
         }
@@ -76,10 +73,6 @@ impl Applied {
 
     pub(crate) fn barrier(&self) -> u64 {
         self.barrier.load(Ordering::SeqCst)
-    }
-
-    pub(super) fn cluster_version(&self) -> ClusterVersion {
-        ClusterVersion(self.cluster_version.load(Ordering::Relaxed))
     }
 
     pub(crate) fn local_keys(&self) -> MutexGuard<'_, LocalKeys> {

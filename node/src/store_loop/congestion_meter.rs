@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Databases;
 use super::handle::engine_among;
-use crate::rocks::Gauge;
+use storage_rocks::Gauge;
 
 /// The interval between two readings. A flush takes at least as long.
 const PERIOD: Duration = Duration::from_millis(10);

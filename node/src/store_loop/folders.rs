@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::fault::Fault;
-use crate::rocks::DATABASE_PARTS;
+use storage_rocks::DATABASE_PARTS;
 
 pub(crate) const LOG: &str = "log";
 pub(crate) const ENGINE: &str = "engine";

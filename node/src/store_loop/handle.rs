@@ -23,7 +23,7 @@ use super::{
     Counters, Inbox, Input, Mailbox, Queue, RequestSender, SnapshotSummary, Summary, Task, distribute,
     folders,
 };
-use crate::rocks::{Gauge, RocksView};
+use storage_rocks::{Gauge, RocksView};
 
 /// The maximum number of snapshot pieces, requested or received, in the queue of the background thread.
 const MAX_CHUNKS: usize = 64;

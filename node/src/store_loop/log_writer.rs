@@ -6,12 +6,11 @@ use std::time::Duration;
 use storage::log_store::{LogBatch, LogItem, LogStore, LogStoreError};
 use store::store::BatchSeq;
 
-use super::applied::Applied;
 use super::clock;
 use super::queue::Queue;
 use super::start::Shared;
 use super::watchdog::Pulse;
-use crate::log_store::{Phase, Upkeep};
+use storage_rocks::log_store::Upkeep;
 
 /// After this long without a batch, the log frees space by itself. A node that is short of space gets no batches.
 const IDLE: Duration = Duration::from_millis(20);
@@ -20,7 +19,6 @@ const IDLE: Duration = Duration::from_millis(20);
 pub(super) struct LogWriter<S> {
     pub(super) store: S,
     pub(super) batches: Arc<Queue<(BatchSeq, LogBatch)>>,
-    pub(super) applied: Arc<Applied>,
     pub(super) pulse: Arc<Pulse>,
     pub(super) shared: Shared,
 }
@@ -47,7 +45,6 @@ impl<S: LogStore + Upkeep> LogWriter<S> {
 
     /// Writes a batch, or tidies the log without one. Returns whether there may be more to tidy.
     fn turn(&mut self, batch: Option<(BatchSeq, LogBatch)>) -> Result<bool, LogStoreError> {
-        self.store.upgrade(self.applied.cluster_version(), Phase::Running)?;
         let Some((seq, batch)) = batch else { return self.store.tidy() };
         self.write(&batch)?;
         self.shared.inbox.persisted(seq);

@@ -15,8 +15,8 @@ use super::fault::Fault;
 use super::folders::{self, Folders};
 use super::released::ReleasedSnapshots;
 use super::space::free_bytes;
-use crate::log_store::{DiskLogStore, LogSettings};
-use crate::rocks::{EngineSettings, RocksEngine};
+use storage_rocks::log_store::{DiskLogStore, LogSettings};
+use storage_rocks::{EngineSettings, RocksEngine};
 
 /// A data folder on which no store runs.
 pub(crate) struct Offline {

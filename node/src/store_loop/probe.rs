@@ -9,7 +9,7 @@ use std::sync::mpsc::Receiver;
 
 use super::folders::{ENGINE, LOG};
 use super::watchdog::Pulse;
-use crate::disk::is_mount_point;
+use storage_rocks::disk::is_mount_point;
 
 const NAME: &str = "probe";
 /// The smallest unit that file systems write.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use storage::engine::EngineError;
 
-use crate::disk;
+use storage_rocks::disk;
 
 /// The folder with the files.
 pub(super) struct ReleasedSnapshots {

@@ -26,7 +26,7 @@ use super::summary::Publisher;
 use super::waiting::Waiting;
 use super::watchdog::Pulse;
 use super::workers::Sharing;
-use crate::rocks::RocksView;
+use storage_rocks::RocksView;
 
 /// The maximum number of client requests in a turn, so that heartbeats do not have to wait for longer.
 const REQUESTS_PER_TURN: usize = 512;

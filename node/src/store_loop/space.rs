@@ -15,7 +15,7 @@ use super::fault::Fault;
 use super::inbox::Input;
 use super::start::Shared;
 use crate::config::cpu_limit;
-use crate::disk;
+use storage_rocks::disk;
 
 /// The interval between checks, normally and when little is left: clients can write hundreds of megabytes per second.
 pub(super) const PERIOD: Duration = Duration::from_secs(1);

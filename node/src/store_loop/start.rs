@@ -36,8 +36,8 @@ use super::watchdog::{Pulse, Watched, watch};
 use super::workers::{self, Sharing};
 use super::{Databases, Handle, clock, plan_runner};
 use crate::config::cpu_limit;
-use crate::log_store::{LogSettings, Phase, Upkeep};
-use crate::rocks::{EngineSettings, RocksView};
+use storage_rocks::log_store::{LogSettings, Upkeep};
+use storage_rocks::{EngineSettings, RocksView};
 
 /// The parts that a store is made of.
 pub struct Parts {
@@ -76,14 +76,12 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     Folders::of(&parts.data).check_log()?;
     let free = free_bytes(&parts.data)?;
     let ballast =
-        Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, parts.engine.max_scale.alone, free)
+        Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, parts.engine.max_scale, free)
             .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
     // The loop must go on sending heartbeats, so the store throttles its clients instead.
     let engine = EngineSettings { is_throttled: true, ..parts.engine.clone() };
     let offline = Offline { data: parts.data.clone(), engine, log: parts.log.clone() };
-    let (mut log, engine) = offline.open()?;
-    let heir = engine.clone();
-    log.when_in_segments(move || heir.inherit_log_memory());
+    let (log, engine) = offline.open()?;
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
     let has_hard_links = engine.has_hard_links();
     start_on(log, engine, has_hard_links, databases, ballast, parts)
@@ -104,7 +102,6 @@ where
     let Parts { data, settings, snapshot_worker, inbox, threads, outbound, .. } = parts;
     let raft::Settings { caught_up_entries, election_timeout, .. } = *settings.raft;
     let (mut store, Start { free_bytes, nonce: boot, .. }) = open_store(&mut log, &engine, &data, settings)?;
-    log.upgrade(store.cluster_version(), Phase::Starting)?;
     let surveyor = Surveyor::new(log.reader(), engine.clone());
     // If the node seemed smaller for a moment, its restart would move ranges.
     let mut capacity = Capacity::new();
@@ -156,7 +153,7 @@ where
         outbound,
         publisher,
         policy,
-        applied: Arc::clone(&applied),
+        applied,
         waiting: Waiting::new(),
         pulse: Arc::clone(&turns),
         meter: LoadMeter::new(&shared.counters),
@@ -165,8 +162,7 @@ where
         sharing,
         shared: shared.clone(),
     };
-    let log_writer =
-        LogWriter { store: log, batches, applied, pulse: Arc::clone(&writes), shared: shared.clone() };
+    let log_writer = LogWriter { store: log, batches, pulse: Arc::clone(&writes), shared: shared.clone() };
     let flusher = Flusher { engine: engine.clone(), flushes: to_flush, shared: shared.clone() };
     let volume = Arc::new(Volume::new(data.clone(), reserve));
     let space = SpaceChecker {

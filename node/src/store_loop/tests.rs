@@ -13,14 +13,13 @@ use store::replica::{ExitCode, Settings, StoreFault};
 use store::snapshot::ChunkRequest;
 use store::snapshot_worker;
 use store::store::{AdminRequest, NodeEnvelope};
-use store::types::ClusterVersion;
 use tempfile::TempDir;
 
 use super::ballast::Ballast;
 use super::start::start_on;
 use super::{Fault, Handle, InboxLimits, Outbound, Parts, RequestSender, Running};
-use crate::log_store::{DiskLogReader, DiskLogStore, LogSettings, Phase, Upkeep};
-use crate::rocks::{EngineSettings, RocksEngine};
+use storage_rocks::log_store::{DiskLogStore, LogSettings, SegmentReader, Upkeep};
+use storage_rocks::{EngineSettings, RocksEngine};
 
 const WELL: u8 = 0;
 const FAILS: u8 = 1;
@@ -33,7 +32,7 @@ struct FailingLog {
 }
 
 impl LogStore for FailingLog {
-    type Reader = DiskLogReader;
+    type Reader = SegmentReader;
 
     fn write(&mut self, batch: &LogBatch) -> Result<(), LogStoreError> {
         match self.mode.load(Ordering::Relaxed) {
@@ -43,16 +42,12 @@ impl LogStore for FailingLog {
         }
     }
 
-    fn reader(&self) -> DiskLogReader {
+    fn reader(&self) -> SegmentReader {
         self.log.reader()
     }
 }
 
 impl Upkeep for FailingLog {
-    fn upgrade(&mut self, version: ClusterVersion, phase: Phase) -> Result<(), LogStoreError> {
-        self.log.upgrade(version, phase)
-    }
-
     fn tidy(&mut self) -> Result<bool, LogStoreError> {
         self.log.tidy()
     }

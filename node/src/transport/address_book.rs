@@ -14,8 +14,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 
 use super::lock;
-use crate::disk;
 use crate::guard::Guard;
+use storage_rocks::disk;
 
 /// The configured addresses of peers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -7,9 +7,6 @@ use proto::admin::v1::{BootstrapRequest, NodeState};
 use proto::v1::PutRequest;
 use testing::{Cluster, NodeProcess, Options, get, wait_until};
 
-use crate::log_store::{marked_end, segments};
-use crate::rocks::files::flip_bit;
-
 fn reason(node: &NodeProcess) -> (String, u64) {
     let text = fs::read_to_string(node.termination_log()).unwrap();
     let reason: serde_json::Value = serde_json::from_str(&text).unwrap();
@@ -23,8 +20,13 @@ async fn after_corruption_a_node_stays_up_and_takes_no_part() {
     let disk = node.status().await.unwrap().disk_id;
     node.kv().put(PutRequest { key: "key".into(), ..PutRequest::default() }).await.unwrap();
     node.stop().await;
-    let log = node.data().join("log");
-    flip_bit(&segments(&log).pop().unwrap(), marked_end(&log) / 2, 0);
+    // The mark begins with the offset at which the last record ends.
+    let segments = node.data().join("log/db/segments");
+    let end = u32::from_le_bytes(*fs::read(segments.join("mark")).unwrap().first_chunk().unwrap());
+    let segment = segments.join("0000000001.segment");
+    let mut content = fs::read(&segment).unwrap();
+    content[end as usize / 2] ^= 1;
+    fs::write(segment, content).unwrap();
 
     node.start();
     assert_eq!(node.wait().await.code(), Some(70));

@@ -4,8 +4,8 @@ use std::env;
 use std::process::Command;
 
 use futures_util::future::try_join_all;
-use node::rocks::Gauge;
 use rocksdb::Env;
+use storage_rocks::Gauge;
 use store::command::request::{Request, RequestError};
 use tempfile::TempDir;
 

@@ -5,13 +5,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use node::rocks::{EngineSettings, MaxScale, RocksEngine};
-use raft::NodeId;
+use rand::RngExt;
 use storage::engine::{Engine, Span};
+use storage_rocks::{EngineSettings, RocksEngine};
 use tempfile::TempDir;
 
-use crate::rocks::files::ending;
-use crate::rocks::small::value;
 use crate::store_loop::rig::{Node, block_on};
 
 const MIB: usize = 1 << 20;
@@ -24,7 +22,11 @@ async fn until_memtables_have(data: &Path, mibs: usize) {
     loop {
         let is_options =
             |file: &_| Path::file_name(file).unwrap().as_encoded_bytes().starts_with(b"OPTIONS-");
-        let newest = ending(&data.join("engine"), "").into_iter().filter(|file| is_options(file)).max();
+        let newest = fs::read_dir(data.join("engine/db"))
+            .unwrap()
+            .map(|file| file.unwrap().path())
+            .filter(|file| is_options(file))
+            .max();
         if fs::read_to_string(newest.unwrap()).is_ok_and(|options| options.contains(&wanted)) {
             return;
         }
@@ -33,9 +35,9 @@ async fn until_memtables_have(data: &Path, mibs: usize) {
 }
 
 #[test]
-fn memtables_inherit_the_memory_of_the_log_once_it_is_in_segments() {
+fn a_running_node_lets_the_memtables_of_a_large_database_grow() {
     let folder = TempDir::new().unwrap();
-    let (data, max_scale) = (folder.path(), MaxScale { beside_log: 1.5, alone: 2.0 });
+    let (data, max_scale) = (folder.path(), 2.0);
     let settings = EngineSettings {
         memtable_bytes: 2 * MIB,
         table_bytes: 2 * MIB,
@@ -45,18 +47,16 @@ fn memtables_inherit_the_memory_of_the_log_once_it_is_in_segments() {
     block_on(async {
         Node::alone(data).stop();
         // No range has these keys.
-        let entry =
-            |key: u64| (Bytes::from([&[0xf0], &key.to_be_bytes()[..]].concat()), value(key, VALUE).into());
+        let entry = |key: u64| {
+            (
+                Bytes::from([&[0xf0], &key.to_be_bytes()[..]].concat()),
+                Bytes::from_iter(rand::rng().random_iter().take(VALUE)),
+            )
+        };
         let mut entries = (0..(64 * MIB / VALUE) as u64).map(entry).map(Ok);
         let engine = RocksEngine::open(&data.join("engine"), &settings).unwrap();
         engine.ingest(&[Span { start: vec![0xf0], end: vec![0xf1] }], &mut entries).unwrap();
         drop(engine);
-
-        let node = Node::alone_on(data, settings.clone());
-        until_memtables_have(data, 3).await;
-        node.bootstrap(vec![(NodeId(1), node.disk())]).await;
-        until_memtables_have(data, 4).await;
-        node.stop();
 
         let node = Node::alone_on(data, settings);
         until_memtables_have(data, 4).await;

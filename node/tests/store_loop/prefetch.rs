@@ -6,6 +6,8 @@ use std::path::Path;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use raft::NodeId;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use rustix::fs::{Advice, fadvise};
 use store::command::etcd::{self, Command};
 use store::command::request::{
@@ -21,8 +23,8 @@ const KEYS: usize = 4_000;
 const AT_ONCE: usize = 50;
 
 fn value(key: usize) -> String {
-    let mut rng = crate::rocks::files::Rng(key as u64 + 1);
-    (0..3_000).map(|_| char::from(b'0' + rng.below(64) as u8)).collect()
+    let mut rng = StdRng::seed_from_u64(key as u64);
+    (0..3_000).map(|_| char::from(b'0' + rng.random_range(0..64))).collect()
 }
 
 /// Makes the kernel forget what it has cached of the files in `folder`, which must be synced.

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use node::log_store::LogSettings;
-use node::rocks::EngineSettings;
 use node::store_loop::{Handle, InboxLimits, Outbound, Parts, RequestSender, Running, Summary, start};
 use raft::{ClusterId, DiskId, NodeId};
+use storage_rocks::EngineSettings;
+use storage_rocks::log_store::LogSettings;
 use store::command::request::{
     self, Consistency, Operation, Query, Read, Request, RequestError, Response, Write,
 };

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 
 use keys::Timestamp;
-use node::log_store::{DiskLogStore, LogSettings};
-use node::rocks::{EngineSettings, RocksEngine};
 use raft::{Entry, LogIndex, Payload, RangeId};
 use rustix::process::Signal;
 use sim::nodes::check::Check;
@@ -15,6 +13,8 @@ use storage::FIRST_RANGE;
 use storage::engine::Engine;
 use storage::log_store::{LogReader, LogStore};
 use storage::memory::MemoryEngine;
+use storage_rocks::log_store::{DiskLogStore, LogSettings};
+use storage_rocks::{EngineSettings, RocksEngine};
 use store::command::effects::{Record, decode};
 use store::command::request::{Attempt, Consistency, Limits, Query, Read, Request, RequestError, Response};
 use store::range::{RangeState, apply, runs, state_hash};

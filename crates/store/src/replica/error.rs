@@ -89,7 +89,9 @@ impl StoreFault {
             StoreFault::LostDisk { .. } => ExitCode::LostDisk,
             StoreFault::DamagedLog { .. } | StoreFault::OpenIntent { .. } => ExitCode::Corruption,
             StoreFault::Log(error) => match error {
-                LogStoreError::Sync { .. } | LogStoreError::NoSpace => ExitCode::Sync,
+                LogStoreError::Sync { .. }
+                | LogStoreError::NoSpace
+                | LogStoreError::NoSpaceToMigrate { .. } => ExitCode::Sync,
                 LogStoreError::NewerFormat { .. } => ExitCode::NewerFormat,
                 LogStoreError::Corruption { .. } | LogStoreError::Refused { .. } => ExitCode::Corruption,
             },
