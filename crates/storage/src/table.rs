@@ -15,7 +15,6 @@
 
 use bytes::{Buf, Bytes};
 use keys::Timestamp;
-use sha2::{Digest, Sha256};
 
 use crate::engine::{Cursor, EngineError, IngestEntry, STEPS_BEFORE_SEEK, Span, View};
 use crate::garbage::Shadowing;
@@ -32,26 +31,6 @@ const MAX_LENGTH: usize = 1 << 30;
 
 /// The hash of a part.
 pub type PartHash = [u8; 16];
-
-/// The hash function for the content of tables.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Hashing {
-    /// For snapshots of version 0.1.0.
-    Sha256,
-    /// For all other snapshots. Much faster than SHA-256.
-    Blake3,
-}
-
-impl Hashing {
-    /// Returns the hash of `bytes`.
-    #[must_use]
-    pub fn hash(self, bytes: &[u8]) -> [u8; 32] {
-        match self {
-            Hashing::Sha256 => Sha256::digest(bytes).into(),
-            Hashing::Blake3 => blake3::hash(bytes).into(),
-        }
-    }
-}
 
 /// The content of a table.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -174,6 +153,12 @@ fn ends(size: u64, key: &[u8], entry_bytes: u64, target: u64) -> bool {
 }
 
 impl Content {
+    /// Returns the BLAKE3 hash, by which the list of a snapshot names the table.
+    #[must_use]
+    pub fn hash(&self) -> [u8; 32] {
+        blake3::hash(&self.0).into()
+    }
+
     /// Wraps bytes that another node has sent. Call [`Content::is_valid`] before anything else.
     #[must_use]
     pub fn received(bytes: Bytes) -> Self {
@@ -312,7 +297,7 @@ mod tests {
     fn an_insertion_leaves_most_tables_and_parts_unchanged() {
         let (one, two) = (tables(b"\0\0\0\0first"), tables(b"\0\0\x09middle"));
         let hashes = |tables: &[Cut]| {
-            let hash = |table: &Cut| Hashing::Blake3.hash(table.content.bytes());
+            let hash = |table: &Cut| table.content.hash();
             tables.iter().map(hash).collect::<BTreeSet<_>>()
         };
         let (one_table, two_tables) = (hashes(&one), hashes(&two));

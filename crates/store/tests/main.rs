@@ -5,4 +5,3 @@
 mod cluster;
 mod effects;
 mod layers;
-mod manifest;

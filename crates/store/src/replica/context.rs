@@ -8,7 +8,6 @@ use super::peers::{Now, Peers};
 use super::settings::Settings;
 use super::{KeyOwners, Replica};
 use crate::snapshot::pace::Urgency;
-use crate::types::ClusterVersion;
 
 /// The environment of a replica.
 #[derive(Debug)]
@@ -58,8 +57,6 @@ pub enum SnapshotEvent {
         to: NodeId,
         /// The index after which the log begins. A snapshot below it does not help.
         base: LogIndex,
-        /// The newest cluster version that the follower supports.
-        supported: ClusterVersion,
         /// How fast it has to be.
         urgency: Urgency,
     },

@@ -8,8 +8,8 @@ use thiserror::Error;
 use crate::command::effects::DecodeError;
 use crate::command::request::RequestError;
 use crate::range::{ApplyError, ApplyFault, RangeError, StateError};
+use crate::snapshot::FormatError;
 use crate::snapshot::InstallError;
-use crate::snapshot::manifest::ManifestError;
 
 /// An error after which the process must stop.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -98,7 +98,7 @@ impl StoreFault {
             StoreFault::Engine(error) => of_engine(error),
             StoreFault::State(error) | StoreFault::Install(InstallError::State(error)) => of_state(error),
             StoreFault::Install(InstallError::Intent(error)) => match error {
-                ManifestError::NewerFormat { .. } | ManifestError::NewerMeta { .. } => ExitCode::NewerFormat,
+                FormatError::NewerFormat { .. } | FormatError::NewerMeta { .. } => ExitCode::NewerFormat,
                 _ => ExitCode::Corruption,
             },
             StoreFault::Apply(error) => match error.fault {

@@ -210,11 +210,6 @@ impl Peers {
             .then(|| self.without_space(now, configuration, window))
     }
 
-    /// Returns the newest cluster version that a node has reported to support.
-    pub(crate) fn supported_by(&self, node: NodeId) -> ClusterVersion {
-        self.reports.get(&node).map_or(ClusterVersion::FIRST, |report| report.supported)
-    }
-
     /// Returns the newest version that this node and all members support. `None` unless each has reported since this
     /// node started.
     pub(crate) fn common_version(&self, now: Now, configuration: &Configuration) -> Option<ClusterVersion> {

@@ -6,7 +6,8 @@
 //!        boot number crc
 //! ```
 //!
-//! The encoding follows the rules of the older [`Manifest`], which also begins with its format.
+//! Numbers are LEB128. Keys and `meta` are prefixed by their length in bytes. The timestamp takes eight bytes,
+//! little-endian. Each value has exactly one encoding, and everything else is rejected.
 
 use bytes::Bytes;
 use keys::Timestamp;
@@ -16,13 +17,13 @@ use storage::engine::{EngineError, Span, View};
 use storage::key::{local_span, user_span};
 use storage::table::behind;
 
-use super::manifest::{self, Manifest, ManifestError, SnapshotTable};
+use super::{FormatError, checksum};
 use crate::range::{Descriptor, RangeState, StateError};
 use crate::types::ClusterVersion;
 use crate::types::codec::{Malformed, Reader, Writer};
 
-/// The first byte of every encoding.
-pub const FORMAT: u8 = manifest::FORMAT + 1;
+/// The first byte of every encoding. An intent that begins with 1 is a manifest of version 0.1.0.
+pub const FORMAT: u8 = 2;
 
 /// Describes the contents of a snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -139,18 +140,18 @@ impl Head {
         writer.number(self.content_bytes);
         writer.number(self.boot);
         writer.number(self.number);
-        manifest::seal(out)
+        checksum::seal(out)
     }
 
     /// Decodes a head, after verifying its checksum.
     ///
     /// # Errors
     /// The bytes are not a complete encoding as produced by [`Head::encode`].
-    pub fn decode(bytes: &Bytes) -> Result<Self, ManifestError> {
-        let mut reader = Reader::new(manifest::content(bytes)?, bytes);
+    pub fn decode(bytes: &Bytes) -> Result<Self, FormatError> {
+        let mut reader = Reader::new(checksum::verify(bytes)?, bytes);
         match reader.byte()? {
             FORMAT => {}
-            found => return Err(ManifestError::NewerFormat { found }),
+            found => return Err(FormatError::NewerFormat { found }),
         }
         let head = Self {
             range: RangeId(reader.number()?),
@@ -171,39 +172,6 @@ impl Head {
             return Err(Malformed::NotCanonical { what: "blocks of zero bytes" }.into());
         }
         Ok(head)
-    }
-
-    /// Returns the manifest with which version 0.1.0 is offered this snapshot.
-    pub(super) fn manifest(&self, local: Vec<SnapshotTable>, user: Vec<SnapshotTable>) -> Manifest {
-        Manifest {
-            range: self.range,
-            meta: self.meta.clone(),
-            epoch: self.epoch,
-            start: self.start.clone(),
-            end: self.end.clone(),
-            timestamp: self.timestamp,
-            block_bytes: self.block_bytes,
-            local,
-            user,
-        }
-    }
-
-    /// Returns the head of a snapshot that version 0.1.0 offers under `id`.
-    pub(super) fn of_manifest(manifest: &Manifest, id: SnapshotId) -> Self {
-        Self {
-            range: manifest.range,
-            meta: manifest.meta.clone(),
-            epoch: manifest.epoch,
-            start: manifest.start.clone(),
-            end: manifest.end.clone(),
-            timestamp: manifest.timestamp,
-            block_bytes: manifest.block_bytes,
-            part_bytes: 0,
-            stored_bytes: manifest.total_bytes(),
-            content_bytes: manifest.total_bytes(),
-            boot: 0,
-            number: id.0,
-        }
     }
 }
 

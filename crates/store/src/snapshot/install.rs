@@ -13,8 +13,8 @@ use bytes::Bytes;
 use storage::engine::{Engine, EngineError};
 use thiserror::Error;
 
+use super::FormatError;
 use super::head::Head;
-use super::manifest::ManifestError;
 use crate::mutant::{Mutant, planted};
 use crate::range::{RangeState, StateError};
 use crate::types::ClusterVersion;
@@ -39,7 +39,7 @@ pub enum Stage {
 pub enum InstallError {
     /// The intent cannot be decoded.
     #[error("the intent to install a snapshot cannot be decoded: {0}")]
-    Intent(#[from] ManifestError),
+    Intent(#[from] FormatError),
     /// The engine failed, or does not hold the expected state.
     #[error(transparent)]
     State(#[from] StateError),
@@ -68,7 +68,7 @@ impl Install {
     ///
     /// # Errors
     /// The intent cannot be decoded: the process must stop.
-    pub fn resume(intent: &Bytes) -> Result<Self, ManifestError> {
+    pub fn resume(intent: &Bytes) -> Result<Self, FormatError> {
         Ok(Self { head: Head::decode(intent)?, stage: Stage::Remove })
     }
 

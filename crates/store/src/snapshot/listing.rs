@@ -7,27 +7,21 @@
 //! table  = LOCAL|USER last bytes hash crc
 //! end    = END crc
 //! ```
-//!
-//! The first byte of a list is zero, because no frame is longer than [`MAX_FRAME`]. A [`Manifest`] of version 0.1.0
-//! begins with its format.
 
 use std::collections::VecDeque;
 
 use bytes::{Buf, Bytes, BytesMut};
 use raft::{RangeId, SnapshotFetch};
-use storage::table::Hashing;
 
 use super::head::Head;
-use super::manifest::{self, Manifest, ManifestError, snapshot_id};
 use super::receipt::Failure;
+use super::{FormatError, checksum};
 use crate::types::codec::{Malformed, Reader, Writer};
 
 /// The longest frame in bytes.
 const MAX_FRAME: usize = 1 << 24;
 /// The number of bytes that hold the length of a frame.
 const LENGTH: usize = 4;
-/// The largest manifest that is accepted from version 0.1.0, in bytes. It is held in memory.
-const MAX_MANIFEST: u64 = 1 << 28;
 /// More of the list is requested when fewer tables than this are left.
 const FEW: usize = 12;
 
@@ -64,12 +58,12 @@ pub(super) fn add_table(table: &Listed, list: &mut Vec<u8>) {
     writer.sized(&table.last);
     writer.number(table.bytes);
     writer.sized(&table.hash);
-    add_frame(&manifest::seal(content), list);
+    add_frame(&checksum::seal(content), list);
 }
 
 /// Marks the list as complete.
 pub(super) fn add_end(list: &mut Vec<u8>) {
-    add_frame(&manifest::seal(vec![kind::END]), list);
+    add_frame(&checksum::seal(vec![kind::END]), list);
 }
 
 fn add_frame(content: &[u8], list: &mut Vec<u8>) {
@@ -79,8 +73,8 @@ fn add_frame(content: &[u8], list: &mut Vec<u8>) {
 }
 
 /// Decodes a table, or returns `None` for the end.
-fn decode_table(frame: &Bytes) -> Result<Option<Listed>, ManifestError> {
-    let mut reader = Reader::new(manifest::content(frame)?, frame);
+fn decode_table(frame: &Bytes) -> Result<Option<Listed>, FormatError> {
+    let mut reader = Reader::new(checksum::verify(frame)?, frame);
     let is_local = match reader.byte()? {
         kind::END => {
             reader.end()?;
@@ -108,7 +102,7 @@ pub(super) struct Listing {
     /// Whether the head has arrived.
     is_begun: bool,
     /// The head, until it is taken.
-    head: Option<(Head, Hashing)>,
+    head: Option<Head>,
     /// Tables that have not been taken yet.
     tables: VecDeque<Listed>,
     is_complete: bool,
@@ -145,8 +139,8 @@ impl Listing {
         self.arrived
     }
 
-    /// Takes the head once it has arrived, with the hash function for the tables.
-    pub(super) fn take_head(&mut self) -> Option<(Head, Hashing)> {
+    /// Takes the head once it has arrived.
+    pub(super) fn take_head(&mut self) -> Option<Head> {
         self.head.take()
     }
 
@@ -159,9 +153,8 @@ impl Listing {
         self.is_complete && self.tables.is_empty()
     }
 
-    /// Takes the next bytes of the list. If version 0.1.0 sends them, `total` is the length of its manifest. Returns
-    /// whether these bytes were requested.
-    pub(super) fn on_chunk(&mut self, offset: u64, data: &Bytes, total: u64) -> Result<bool, Failure> {
+    /// Takes the next bytes of the list. Returns whether they were requested.
+    pub(super) fn on_chunk(&mut self, offset: u64, data: &Bytes) -> Result<bool, Failure> {
         if offset != self.arrived || self.age.is_none() || self.is_complete {
             return Ok(false);
         }
@@ -171,11 +164,7 @@ impl Listing {
         if data.is_empty() {
             return Err(Failure::NotAsOffered);
         }
-        if !self.is_begun && self.buffer.first() == Some(&manifest::FORMAT) {
-            self.read_manifest(total)?;
-        } else {
-            self.read_frames()?;
-        }
+        self.read_frames()?;
         Ok(true)
     }
 
@@ -201,47 +190,16 @@ impl Listing {
         }
         if !self.is_begun {
             let head = Head::decode(frame)?;
-            if head.id() != self.fetch.id {
+            if head.id() != self.fetch.id || head.meta != self.fetch.meta || head.range != self.range {
                 return Err(Failure::NotAsOffered);
             }
-            return self.begin(head, Hashing::Blake3);
+            (self.is_begun, self.head) = (true, Some(head));
+            return Ok(());
         }
         match decode_table(frame)? {
             Some(table) => self.tables.push_back(table),
             None => self.is_complete = true,
         }
-        Ok(())
-    }
-
-    fn read_manifest(&mut self, total: u64) -> Result<(), Failure> {
-        if total > MAX_MANIFEST || self.arrived > total {
-            return Err(Failure::NotAsOffered);
-        }
-        if self.arrived < total {
-            return Ok(());
-        }
-        let bytes = std::mem::take(&mut self.buffer).freeze();
-        let manifest = Manifest::decode(&bytes)?;
-        if snapshot_id(&bytes) != self.fetch.id {
-            return Err(Failure::NotAsOffered);
-        }
-        self.begin(Head::of_manifest(&manifest, self.fetch.id), Hashing::Sha256)?;
-        self.is_complete = true;
-        let listed = |is_local, tables: Vec<manifest::SnapshotTable>| {
-            tables.into_iter().map(move |of| {
-                let manifest::Table { last, bytes, hash, .. } = of.table;
-                Listed { is_local, last, bytes, hash }
-            })
-        };
-        self.tables.extend(listed(true, manifest.local).chain(listed(false, manifest.user)));
-        Ok(())
-    }
-
-    fn begin(&mut self, head: Head, hashing: Hashing) -> Result<(), Failure> {
-        if head.meta != self.fetch.meta || head.range != self.range {
-            return Err(Failure::NotAsOffered);
-        }
-        (self.is_begun, self.head) = (true, Some((head, hashing)));
         Ok(())
     }
 }

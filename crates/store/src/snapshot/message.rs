@@ -18,8 +18,8 @@ pub struct ChunkRequest {
 /// A piece of a snapshot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Piece {
-    /// A part of the list of tables, or of a manifest in the older format, from `offset` on. The sender chooses its
-    /// length, and waits until there is something to send.
+    /// A part of the list of tables, from `offset` on. The sender chooses its length, and waits
+    /// until there is something to send.
     List {
         /// The offset in bytes.
         offset: u64,
@@ -75,7 +75,7 @@ pub enum ChunkContent {
         data: Bytes,
         /// The CRC-32 of the data.
         crc: u32,
-        /// The length of the whole table or manifest, or of the list so far, in bytes.
+        /// The length of the whole table, or of the list so far, in bytes.
         total: u64,
     },
     /// The sender never had this snapshot, or no longer has it. It will offer another one.

@@ -16,24 +16,24 @@
 //! wanted       reusable(base), or else export(view, meta); then offered(to, id)
 //! request      serve, and send the response; if it is Gone, make and offer another snapshot
 //! unwanted     withdraw(to)
-//! log cut      log_compacted(base)
 //! export due   export_step(budget)
 //!
-//! fetch        fetch; after on_response, on_offer, tick: receive_step(budget, free) while it is Busy; send
-//! take_requests() received     end_install if it is not needed, otherwise write Install::intent to the log intent
-//! once durable: intent_persisted, then Install::step until it returns the state of the range log reset    once
-//! durable: log_reset_persisted, end_install caught up    clear_leftovers
+//! fetch        fetch, and send take_requests()
+//! response     on_response (or on_offer, or tick), then receive_step(budget, free) while it is Busy
+//! received     end_install if it is not needed, otherwise write Install::intent to the log
+//! intent       once durable: intent_persisted, then Install::step until it returns the state of the range
+//! log reset    once durable: log_reset_persisted, end_install
+//! caught up    clear_leftovers
 //! ```
-//!
-//! Version 0.1.0 expects the complete list of tables before it fetches the first one, and uses a slower hash. Snapshots
-//! for such a node, and those that it sends, have an [older format](Format::Manifest).
 
 pub(crate) mod allowance;
+mod checksum;
+mod error;
 mod fetching;
 pub mod head;
 mod install;
 mod listing;
-pub mod manifest;
+mod manifest;
 mod message;
 mod outgoing;
 pub mod pace;
@@ -45,14 +45,13 @@ mod staging;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use error::FormatError;
 pub use head::Head;
 pub use install::{Install, InstallError, Stage, finish_intent};
-pub use manifest::Manifest;
 pub use message::{ChunkContent, ChunkRequest, ChunkResponse, Piece};
 pub use receipt::{Arrived, Failure};
 pub use released::{ReadFile, convert_intent};
 pub use replica::{Receiving, Snapshots};
-pub use source::Format;
 pub use staging::staged_ranges;
 
 /// The settings for snapshots.

@@ -7,7 +7,7 @@ use storage::engine::{EngineError, View};
 
 use super::Settings;
 use super::message::{ChunkContent, Piece};
-use super::source::{Format, Served, Source};
+use super::source::{Served, Source};
 
 /// Offers to at most this many nodes are tracked; a range never has that many members.
 const MAX_OFFERS: usize = 256;
@@ -30,21 +30,14 @@ impl<V: View> Outgoing<V> {
         self.sources.drain(..self.sources.len().saturating_sub(limit.max(1)));
     }
 
-    /// Returns the newest snapshot that can be offered in this format, if a log that begins after `base` still
-    /// continues from it.
-    pub(super) fn reusable(&self, base: LogIndex, format: Format) -> Option<(SnapshotId, SnapshotMeta)> {
-        let usable = |source: &&Source<V>| source.format == format && source.index() >= base;
-        let source = self.sources.iter().rev().find(usable)?;
-        Some((source.id()?, source.meta().clone()))
+    /// Returns the newest snapshot, if a log that begins after `base` still continues from it.
+    pub(super) fn reusable(&self, base: LogIndex) -> Option<(SnapshotId, SnapshotMeta)> {
+        let source = self.sources.iter().rev().find(|source| source.index() >= base)?;
+        Some((source.id(), source.meta().clone()))
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.sources.is_empty()
-    }
-
-    /// Returns whether there is a snapshot that cannot be offered yet.
-    pub(super) fn is_unfinished(&self) -> bool {
-        self.sources.iter().any(|source| source.id().is_none())
     }
 
     /// Returns whether tables are to be cut now.
@@ -52,23 +45,20 @@ impl<V: View> Outgoing<V> {
         self.sources.iter().any(Source::is_due)
     }
 
-    /// Cuts at least one table, and further ones up to about `budget` bytes. Returns how many bytes were read, and whether
-    /// this completed a snapshot that could not be offered before.
-    pub(super) fn cut(&mut self, settings: &Settings, budget: u64) -> Result<(u64, bool), EngineError> {
-        let (mut used, mut is_new) = (0, false);
+    /// Cuts at least one table, and further ones up to about `budget` bytes.
+    pub(super) fn cut(&mut self, settings: &Settings, budget: u64) -> Result<(), EngineError> {
+        let mut used = 0;
         while used < budget.max(1)
             && let Some(source) = self.sources.iter_mut().find(|source| source.is_due())
         {
-            let before = source.id();
             used += source.cut(settings)?;
-            is_new |= source.id() != before;
         }
-        Ok((used, is_new))
+        Ok(())
     }
 
     pub(super) fn offer(&mut self, to: NodeId, id: SnapshotId) {
         let has_room = self.offers.len() < MAX_OFFERS || self.offers.contains_key(&to);
-        if has_room && self.sources.iter().any(|source| source.id() == Some(id)) {
+        if has_room && self.sources.iter().any(|source| source.id() == id) {
             self.offers.insert(to, (id, 0));
         }
     }
@@ -88,11 +78,6 @@ impl<V: View> Outgoing<V> {
         self.prune();
     }
 
-    /// Drops snapshots that are not offered yet and from which a log that begins after `base` does not continue.
-    pub(super) fn log_compacted(&mut self, base: LogIndex) {
-        self.sources.retain(|source| source.id().is_some() || source.index() >= base);
-    }
-
     /// Drops everything, offered or not.
     pub(super) fn clear(&mut self) {
         self.sources.clear();
@@ -102,13 +87,12 @@ impl<V: View> Outgoing<V> {
     /// Drops snapshots that are no longer on offer.
     fn prune(&mut self) {
         let offers = &self.offers;
-        self.sources
-            .retain(|source| source.id().is_none_or(|id| offers.values().any(|(offered, _)| *offered == id)));
+        self.sources.retain(|source| offers.values().any(|(offered, _)| *offered == source.id()));
     }
 
     /// Reads a piece of a snapshot for a node.
     pub(super) fn read(&mut self, to: NodeId, id: SnapshotId, piece: &Piece) -> Result<Served, EngineError> {
-        let Some(source) = self.sources.iter_mut().find(|source| source.id() == Some(id)) else {
+        let Some(source) = self.sources.iter_mut().find(|source| source.id() == id) else {
             return Ok(Served::Content(ChunkContent::Gone));
         };
         // Whoever only reads the beginning may not have enough space for the rest.

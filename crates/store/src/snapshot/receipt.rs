@@ -6,14 +6,14 @@ use std::collections::VecDeque;
 
 use raft::{NodeId, RangeId, SnapshotFetch, SnapshotId};
 use storage::engine::{Engine, EngineError};
-use storage::table::{Content, Hashing};
+use storage::table::Content;
 use thiserror::Error;
 
+use super::FormatError;
 use super::Settings;
 use super::fetching::{Assembled, Fetching};
 use super::head::Head;
 use super::listing::{Listed, Listing};
-use super::manifest::ManifestError;
 use super::message::{ChunkContent, ChunkRequest, ChunkResponse, Piece};
 use super::staging::{Staged, Staging};
 use crate::mutant::{Mutant, planted};
@@ -38,7 +38,7 @@ pub enum Failure {
     TimedOut,
     /// The list of tables is invalid.
     #[error(transparent)]
-    Manifest(#[from] ManifestError),
+    Format(#[from] FormatError),
     /// The data is valid, but does not belong to the snapshot that was offered: a bug in the sender.
     #[error("the snapshot is not the one that was offered")]
     NotAsOffered,
@@ -102,7 +102,6 @@ pub(super) struct Receipt<E> {
 
 struct Begun<E> {
     head: Head,
-    hashing: Hashing,
     staging: Staging<E>,
     /// The tables that are being fetched, in order.
     tables: VecDeque<Fetching>,
@@ -167,16 +166,16 @@ impl<E: Engine> Receipt<E> {
         if from != self.from() || response.id != self.id() || response.range != self.range {
             return;
         }
-        let (data, total) = match response.content {
+        let data = match response.content {
             ChunkContent::Gone => {
                 self.failed = Some(Failure::Gone);
                 return;
             }
             ChunkContent::Chunk { data, crc, .. } if crc32fast::hash(&data) != crc => return,
-            ChunkContent::Chunk { data, total, .. } => (data, total),
+            ChunkContent::Chunk { data, .. } => data,
         };
         let arrived = match (response.piece, &mut self.begun) {
-            (Piece::List { offset }, _) => match self.listing.on_chunk(offset, &data, total) {
+            (Piece::List { offset }, _) => match self.listing.on_chunk(offset, &data) {
                 Ok(arrived) => arrived,
                 Err(failure) => {
                     self.failed = Some(failure);
@@ -246,8 +245,8 @@ impl<E: Engine> Receipt<E> {
         if let Some(failure) = self.failed.clone() {
             return Ok(Progress::Failed(failure));
         }
-        if let Some((head, hashing)) = self.listing.take_head() {
-            let begun = Begun::open(engine, head, hashing)?;
+        if let Some(head) = self.listing.take_head() {
+            let begun = Begun::open(engine, head)?;
             let needed = begun.head.stored_bytes;
             if needed > free.saturating_add(begun.staging.reusable_bytes()?) {
                 return Ok(Progress::Failed(Failure::NoSpace { needed, free }));
@@ -293,11 +292,11 @@ enum ReceiveStep {
 }
 
 impl<E: Engine> Begun<E> {
-    fn open(engine: &E, head: Head, hashing: Hashing) -> Result<Self, EngineError> {
+    fn open(engine: &E, head: Head) -> Result<Self, EngineError> {
         let staging = Staging::open(engine, &head)?;
         let arrived = Arrived { bytes: 0, expected: head.content_bytes };
         let (tables, next, last, written) = (VecDeque::new(), 0, None, 0);
-        Ok(Self { head, hashing, staging, tables, next, last, arrived, written })
+        Ok(Self { head, staging, tables, next, last, arrived, written })
     }
 
     fn step(
@@ -307,11 +306,11 @@ impl<E: Engine> Begun<E> {
         listing: &mut Listing,
         free: u64,
     ) -> Result<ReceiveStep, EngineError> {
-        let (hashing, &Head { block_bytes, part_bytes, .. }) = (self.hashing, &self.head);
+        let Head { block_bytes, part_bytes, .. } = self.head;
         self.tables.iter_mut().for_each(|table| table.compare(block_bytes, part_bytes));
         if let Some(first) = self.tables.front_mut() {
             let hash = first.of.hash;
-            match first.assemble(block_bytes, |content| hashing.hash(content.bytes()) == hash) {
+            match first.assemble(block_bytes, |content| content.hash() == hash) {
                 Assembled::Whole(content) => return self.stage(content, settings, free),
                 Assembled::Again => return Ok(ReceiveStep::Did(first.of.bytes)),
                 Assembled::Damaged => {
@@ -346,9 +345,9 @@ impl<E: Engine> Begun<E> {
         }
         let span = self.head.span_of_table(self.last.as_deref(), &of.last);
         self.last = Some(of.last.clone());
-        let (index, hashing) = (self.next, self.hashing);
+        let index = self.next;
         self.next = index.saturating_add(1);
-        let is_same = |content: &Content| hashing.hash(content.bytes()) == of.hash;
+        let is_same = |content: &Content| content.hash() == of.hash;
         match self.staging.find(&span, of.bytes, is_same)? {
             Staged::Nothing => {}
             Staged::Whole => {
@@ -357,13 +356,12 @@ impl<E: Engine> Begun<E> {
             }
             Staged::Other => return Ok(ReceiveStep::Failed(Failure::Staging)),
         }
-        let has_parts = hashing == Hashing::Blake3 && of.bytes <= MAX_BYTES_IN_PARTS;
+        let has_parts = of.bytes <= MAX_BYTES_IN_PARTS;
         let mut own = self.staging.own(engine, &span, of.bytes)?;
         let read = own.iter().map(Content::size).sum::<u64>().max(1);
         let same = own.iter().position(|own| is_same(own) || planted(Mutant::OwnDataBelieved));
         self.tables.push_back(match same {
             Some(same) => Fetching::found(index, of, span, own.swap_remove(same)),
-            // Version 0.1.0 only sends whole tables.
             None if has_parts && !own.is_empty() => Fetching::similar(index, of, span, own),
             None => Fetching::whole(index, of, span, self.head.block_bytes),
         });

@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use storage::engine::{Engine, EngineError, Span};
-use storage::table::{Content, Hashing, behind};
+use storage::table::{Content, behind};
 
-use raft::RangeId;
+use raft::{RangeId, SnapshotId};
+use sha2::{Digest, Sha256};
 
 use super::InstallError;
 use super::head::Head;
@@ -27,20 +28,37 @@ pub fn convert_intent<E: Engine>(
         return Ok(intent);
     }
     let manifest = Manifest::decode(&intent)?;
-    let head = Head::of_manifest(&manifest, snapshot_id(&intent));
+    let head = head_of(&manifest, snapshot_id(&intent));
     engine.discard_staging(&head.staging())?;
     let staging = engine.staging(&head.staging())?;
     for of in manifest.tables() {
         let table = &of.table;
         let span = Span { start: table.first.clone(), end: behind(&table.last) };
         let content = Content::received(read(&file_name(manifest.range, table))?);
-        if Hashing::Sha256.hash(content.bytes()) != table.hash || !content.is_valid(&span, &table.last) {
+        if Sha256::digest(content.bytes())[..] != table.hash || !content.is_valid(&span, &table.last) {
             let detail = format!("{} is missing or damaged", file_name(manifest.range, table));
             return Err(EngineError::Corruption { detail }.into());
         }
         staging.ingest(&[span], &mut content.entries())?;
     }
     Ok(head.encode())
+}
+
+fn head_of(manifest: &Manifest, id: SnapshotId) -> Head {
+    Head {
+        range: manifest.range,
+        meta: manifest.meta.clone(),
+        epoch: manifest.epoch,
+        start: manifest.start.clone(),
+        end: manifest.end.clone(),
+        timestamp: manifest.timestamp,
+        block_bytes: manifest.block_bytes,
+        part_bytes: 0,
+        stored_bytes: manifest.total_bytes(),
+        content_bytes: manifest.total_bytes(),
+        boot: 0,
+        number: id.0,
+    }
 }
 
 fn file_name(range: RangeId, table: &Table) -> String {

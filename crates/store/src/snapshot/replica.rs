@@ -8,7 +8,7 @@ use super::install::{Install, Stage};
 use super::message::{ChunkContent, ChunkRequest, ChunkResponse};
 use super::outgoing::Outgoing;
 use super::receipt::{Arrived, Failure, Progress, Receipt};
-use super::source::{Format, Served, Source};
+use super::source::{Served, Source};
 use super::{Settings, staging};
 use crate::range::StateError;
 use crate::range::gc::threshold_in;
@@ -56,11 +56,10 @@ impl<E: Engine> Snapshots<E> {
 
     // ---- sending --------------------------------------------------------------------------------------
 
-    /// Returns the newest snapshot that can be offered in this format, if a log that begins after `base` still
-    /// continues from it.
+    /// Returns the newest snapshot, if a log that begins after `base` still continues from it.
     #[must_use]
-    pub fn reusable(&self, base: LogIndex, format: Format) -> Option<(SnapshotId, SnapshotMeta)> {
-        self.outgoing.reusable(base, format)
+    pub fn reusable(&self, base: LogIndex) -> Option<(SnapshotId, SnapshotMeta)> {
+        self.outgoing.reusable(base)
     }
 
     /// Begins a snapshot of `view`, which must have applied exactly what `meta` covers. `bytes` is the size of its
@@ -73,7 +72,6 @@ impl<E: Engine> Snapshots<E> {
         view: E::View,
         meta: SnapshotMeta,
         bytes: Option<u64>,
-        format: Format,
         supported: ClusterVersion,
     ) -> Result<(), StateError> {
         self.made += 1;
@@ -91,7 +89,7 @@ impl<E: Engine> Snapshots<E> {
             ..described
         };
         let threshold = threshold_in(&view, self.range)?;
-        self.outgoing.add(Source::begin(view, threshold, head, format), self.settings.kept);
+        self.outgoing.add(Source::begin(view, threshold, head), self.settings.kept);
         Ok(())
     }
 
@@ -99,12 +97,6 @@ impl<E: Engine> Snapshots<E> {
     #[must_use]
     pub fn is_exporting(&self) -> bool {
         !self.outgoing.is_empty()
-    }
-
-    /// Returns whether there is a snapshot that cannot be offered yet.
-    #[must_use]
-    pub fn is_unfinished(&self) -> bool {
-        self.outgoing.is_unfinished()
     }
 
     /// Drops all snapshots made here, because the data is being replaced, or because their views take up space.
@@ -118,19 +110,12 @@ impl<E: Engine> Snapshots<E> {
         self.outgoing.is_due()
     }
 
-    /// Reads about `budget` bytes of the data that will be sent next. Returns whether this completed a snapshot that
-    /// could not be offered before.
+    /// Reads about `budget` bytes of the data that will be sent next.
     ///
     /// # Errors
     /// Any error is fatal: the process must stop.
-    pub fn export_step(&mut self, budget: u64) -> Result<bool, EngineError> {
-        let is_unfinished = self.is_unfinished();
-        let (read, is_new) = self.outgoing.cut(&self.settings, budget)?;
-        if is_unfinished {
-            // Nothing is sent meanwhile that would limit the rate.
-            self.moved += read;
-        }
-        Ok(is_new)
+    pub fn export_step(&mut self, budget: u64) -> Result<(), EngineError> {
+        self.outgoing.cut(&self.settings, budget)
     }
 
     /// Records that a snapshot was offered to a node. The snapshot is kept until [`Snapshots::withdraw`] is called,
@@ -142,12 +127,6 @@ impl<E: Engine> Snapshots<E> {
     /// Ends the offer to a node, which has installed the snapshot or is no longer a member.
     pub fn withdraw(&mut self, to: NodeId) {
         self.outgoing.withdraw(to);
-    }
-
-    /// Reports that the log now begins after `base`. A snapshot that it no longer continues from cannot be offered to
-    /// further nodes.
-    pub fn log_compacted(&mut self, base: LogIndex) {
-        self.outgoing.log_compacted(base);
     }
 
     /// Answers a request, or returns `None` if the piece does not exist yet. If the response is [`ChunkContent::Gone`],

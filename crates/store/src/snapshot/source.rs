@@ -6,42 +6,21 @@ use bytes::{BufMut, Bytes, BytesMut};
 use keys::Timestamp;
 use raft::{LogIndex, SnapshotId, SnapshotMeta};
 use storage::engine::{EngineError, Span, View};
-use storage::table::{self, Content, Cut, Hashing, behind, part_hash};
+use storage::table::{self, Content, Cut, behind, part_hash};
 
 use super::Settings;
 use super::head::Head;
 use super::listing::{self, Listed};
-use super::manifest::{SnapshotTable, Table, snapshot_id};
 use super::message::{ChunkContent, Piece};
 use crate::mutant::{Mutant, planted};
-use crate::types::ClusterVersion;
 
 /// How many tables are cut in advance, before a receiver has seen them in the list.
 const AHEAD: usize = 16;
 /// The maximum size of the tables that are kept in memory. Others are read again when they are requested.
 const RECENT_BYTES: u64 = 32 << 20;
 
-/// How a snapshot is offered.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Format {
-    /// To version 0.1.0: once all tables are cut, since it expects a complete [`Manifest`](super::Manifest) with SHA-256
-    /// hashes.
-    Manifest,
-    /// To all others: before the first table is cut.
-    Listing,
-}
-
-impl Format {
-    /// Returns the format for a node that supports cluster versions up to `supported`.
-    #[must_use]
-    pub fn for_node(supported: ClusterVersion) -> Self {
-        if supported >= ClusterVersion::SETTLES { Format::Listing } else { Format::Manifest }
-    }
-}
-
 /// A snapshot that is being cut and sent.
 pub(super) struct Source<V> {
-    pub(super) format: Format,
     view: V,
     /// The GC threshold of the range in that view.
     threshold: Timestamp,
@@ -50,12 +29,10 @@ pub(super) struct Source<V> {
     rest: Vec<Span>,
     /// The last key of each table that is cut.
     tables: Vec<Vec<u8>>,
-    /// The tables as a manifest describes them, until that is complete: those with range-local state, and the others.
-    described: [Vec<SnapshotTable>; 2],
-    /// What receivers may read of the list or the manifest.
+    /// The part of the list that receivers may read.
     list: Vec<u8>,
-    /// The id that the snapshot is offered under. `None` until a manifest is complete.
-    id: Option<SnapshotId>,
+    /// The id that the snapshot is offered under.
+    id: SnapshotId,
     /// The number of tables that were in the list when a receiver last read it.
     listed: usize,
     /// The tables in memory, with their numbers.
@@ -72,20 +49,15 @@ pub(super) enum Served {
 
 impl<V: View> Source<V> {
     /// Begins to cut `view`, which contains what `head` says.
-    pub(super) fn begin(view: V, threshold: Timestamp, head: Head, format: Format) -> Self {
-        let (mut list, mut id) = (Vec::new(), None);
-        if format == Format::Listing {
-            listing::add_head(&head, &mut list);
-            id = Some(head.id());
-        }
+    pub(super) fn begin(view: V, threshold: Timestamp, head: Head) -> Self {
+        let (mut list, id) = (Vec::new(), head.id());
+        listing::add_head(&head, &mut list);
         Self {
-            format,
             view,
             threshold: if planted(Mutant::SnapshotSkipsRetained) { Timestamp::MAX } else { threshold },
             rest: head.spans().to_vec(),
             head,
             tables: Vec::new(),
-            described: [Vec::new(), Vec::new()],
             list,
             id,
             listed: 0,
@@ -102,8 +74,8 @@ impl<V: View> Source<V> {
         self.head.meta.last.index
     }
 
-    /// Returns the id under which the snapshot can be offered.
-    pub(super) fn id(&self) -> Option<SnapshotId> {
+    /// Returns the id under which the snapshot is offered.
+    pub(super) fn id(&self) -> SnapshotId {
         self.id
     }
 
@@ -113,7 +85,7 @@ impl<V: View> Source<V> {
 
     /// Returns whether the next table should be cut now.
     pub(super) fn is_due(&self) -> bool {
-        !self.is_whole() && (self.format == Format::Manifest || self.tables.len() < self.listed + AHEAD)
+        !self.is_whole() && self.tables.len() < self.listed + AHEAD
     }
 
     /// Cuts the next table. Returns its size, or zero if there is none.
@@ -128,42 +100,16 @@ impl<V: View> Source<V> {
             }
             self.rest.remove(0);
             if self.rest.is_empty() {
-                self.complete();
+                listing::add_end(&mut self.list);
             }
         }
     }
 
-    fn add(&mut self, is_local: bool, Cut { first, last, entries, content }: Cut) {
-        let bytes = content.size();
-        self.remember(self.tables.len(), content.clone());
-        self.tables.push(last.clone());
-        match self.format {
-            Format::Listing => {
-                let hash = Hashing::Blake3.hash(content.bytes());
-                listing::add_table(&Listed { is_local, last, bytes, hash }, &mut self.list);
-            }
-            Format::Manifest => {
-                let hash = Hashing::Sha256.hash(content.bytes());
-                let blocks = content.bytes().chunks(self.head.block_bytes as usize).map(crc32fast::hash);
-                let of = SnapshotTable {
-                    table: Table { first, last, entries, bytes, hash },
-                    blocks: blocks.collect(),
-                };
-                let [local, user] = &mut self.described;
-                if is_local { local } else { user }.push(of);
-            }
-        }
-    }
-
-    fn complete(&mut self) {
-        match self.format {
-            Format::Listing => listing::add_end(&mut self.list),
-            Format::Manifest => {
-                let [local, user] = std::mem::take(&mut self.described);
-                self.list = self.head.manifest(local, user).encode().into();
-                self.id = Some(snapshot_id(&self.list));
-            }
-        }
+    fn add(&mut self, is_local: bool, Cut { last, content, .. }: Cut) {
+        let listed = Listed { is_local, last, bytes: content.size(), hash: content.hash() };
+        listing::add_table(&listed, &mut self.list);
+        self.remember(self.tables.len(), content);
+        self.tables.push(listed.last);
     }
 
     fn remember(&mut self, table: usize, content: Content) {

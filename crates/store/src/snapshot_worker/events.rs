@@ -8,8 +8,8 @@ use super::SnapshotWorker;
 use super::range::{Follower, RangeSnapshots, Surroundings};
 use crate::mutant::{Mutant, planted};
 use crate::replica::{SnapshotEvent, StoreFault};
+use crate::snapshot::Stage;
 use crate::snapshot::pace::Urgency;
-use crate::snapshot::{Format, Stage};
 use crate::store::StoreCall;
 
 impl<E: Engine> SnapshotWorker<E> {
@@ -19,8 +19,8 @@ impl<E: Engine> SnapshotWorker<E> {
     /// Any error is fatal: the process must stop.
     pub fn event(&mut self, event: SnapshotEvent) -> Result<(), StoreFault> {
         match event {
-            SnapshotEvent::Wanted { range, to, base, supported, urgency } => {
-                let follower = Follower { format: Format::for_node(supported), waits: true, urgency };
+            SnapshotEvent::Wanted { range, to, base, urgency } => {
+                let follower = Follower { waits: true, urgency };
                 self.with(range, |of_range, around| of_range.wanted(to, base, follower, around))
             }
             SnapshotEvent::Needed { range, to } => self.with(range, |of_range, _| {
@@ -115,11 +115,11 @@ impl<E: Engine> RangeSnapshots<E> {
         bytes: Option<u64>,
         around: &mut Surroundings<'_, E>,
     ) -> Result<(), StoreFault> {
-        let Some((_, view, format)) = self.view.take_if(|(of, ..)| *of == index) else { return Ok(()) };
+        let Some((_, view)) = self.view.take_if(|(of, ..)| *of == index) else { return Ok(()) };
         match meta {
             Some(meta) => {
                 around.counters.exported += 1;
-                self.snapshots.export(view, meta, bytes, format, around.settings.supported)?;
+                self.snapshots.export(view, meta, bytes, around.settings.supported)?;
                 self.offer_or_make(around)?;
             }
             // The store will ask again if it still needs a snapshot.
@@ -166,7 +166,6 @@ impl<E: Engine> RangeSnapshots<E> {
     /// it had before.
     fn log_cut(&mut self, base: LogIndex, last: LogIndex) -> Result<(), StoreFault> {
         self.base = self.base.max(base);
-        self.snapshots.log_compacted(base);
         if self.snapshots.fetching().is_none() && base >= *self.without_fetch.get_or_insert(last) {
             self.snapshots.clear_leftovers()?;
         }

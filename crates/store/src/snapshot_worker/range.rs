@@ -11,7 +11,7 @@ use crate::range::{RangeState, applied_in};
 use crate::replica::{History, StoreFault};
 use crate::snapshot::pace::Urgency;
 use crate::snapshot::{
-    Arrived, ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Piece, Receiving, Snapshots, Stage,
+    Arrived, ChunkContent, ChunkRequest, ChunkResponse, Failure, Piece, Receiving, Snapshots, Stage,
 };
 use crate::store::StoreCall;
 
@@ -37,8 +37,8 @@ pub(super) struct RangeSnapshots<E: Engine> {
     pub(super) base: LogIndex,
     /// The followers that need a snapshot.
     pub(super) followers: BTreeMap<NodeId, Follower>,
-    /// The view to export once the store has said what it covers, and for which format.
-    pub(super) view: Option<(LogIndex, E::View, Format)>,
+    /// The view to export once the store has said what it covers.
+    pub(super) view: Option<(LogIndex, E::View)>,
     /// The last log entry at the time of the first compaction after the start or the last fetch.
     pub(super) without_fetch: Option<LogIndex>,
     requests: VecDeque<(NodeId, ChunkRequest)>,
@@ -57,8 +57,6 @@ pub(super) struct RangeSnapshots<E: Engine> {
 /// A follower that needs a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Follower {
-    /// The format that it understands.
-    pub(super) format: Format,
     /// Whether it is waiting for an offer.
     pub(super) waits: bool,
     pub(super) urgency: Urgency,
@@ -217,17 +215,14 @@ impl<E: Engine> RangeSnapshots<E> {
     pub(super) fn offer_or_make(&mut self, around: &mut Surroundings<'_, E>) -> Result<(), StoreFault> {
         let range = self.range;
         for (to, follower) in self.followers.iter_mut().filter(|(_, follower)| follower.waits) {
-            if let Some((id, meta)) = self.snapshots.reusable(self.base, follower.format) {
+            if let Some((id, meta)) = self.snapshots.reusable(self.base) {
                 follower.waits = false;
                 self.snapshots.offered(*to, id);
                 around.output.calls.push(StoreCall::Offer { range, to: *to, id, meta });
             }
         }
-        let Some(format) = self.followers.values().find(|follower| follower.waits).map(|of| of.format) else {
-            return Ok(());
-        };
-        if self.view.is_some()
-            || self.snapshots.is_unfinished()
+        if !self.followers.values().any(|follower| follower.waits)
+            || self.view.is_some()
             || !around.may_export
             || self.snapshots.installing().is_some()
             || self.too_little.is_some()
@@ -240,7 +235,7 @@ impl<E: Engine> RangeSnapshots<E> {
         }
         let view = around.engine.view().in_passing();
         let index = applied_in(&view, range)?.position.index;
-        self.view = Some((index, view, format));
+        self.view = Some((index, view));
         self.unused_ticks = 0;
         around.output.calls.push(StoreCall::Cover { range, index });
         Ok(())
@@ -255,11 +250,9 @@ impl<E: Engine> RangeSnapshots<E> {
     }
 
     /// Reads the data that will be sent next. Returns whether there was any to read.
-    fn export_on(&mut self, budget: u64, around: &mut Surroundings<'_, E>) -> Result<bool, StoreFault> {
+    fn export_on(&mut self, budget: u64) -> Result<bool, StoreFault> {
         let is_due = self.snapshots.is_export_due();
-        if is_due && self.snapshots.export_step(budget)? {
-            self.offer_or_make(around)?;
-        }
+        self.snapshots.export_step(budget)?;
         Ok(is_due)
     }
 
@@ -280,7 +273,7 @@ impl<E: Engine> RangeSnapshots<E> {
         let is_serving = self.serve(budget, around)?;
         let is_busy = self.fetch_on(budget, around)?;
         // Requests may have waited for what was just read.
-        let has_read = self.export_on(budget, around)?;
+        let has_read = self.export_on(budget)?;
         Ok(is_serving || is_busy || has_read)
     }
 

@@ -58,7 +58,7 @@ impl Window {
     }
 }
 
-/// Reads a [`SegmentLog`](super::SegmentLog).
+/// Reads a [`DiskLogStore`](crate::log_store::DiskLogStore); cheap to clone.
 #[derive(Clone)]
 pub struct SegmentReader(pub(super) Shared);
 

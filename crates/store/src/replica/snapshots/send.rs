@@ -19,9 +19,8 @@ impl Replica {
         self.snapshots.transfers.wanted(&wanted, self.group.raft().counters().snapshots_overtaken);
         let (range, base) = (self.state.range(), self.oldest_snapshot());
         for to in wanted {
-            let supported = context.peers.supported_by(to);
             let urgency = self.note_urgency(context, to);
-            out.snapshots.push(SnapshotEvent::Wanted { range, to, base, supported, urgency });
+            out.snapshots.push(SnapshotEvent::Wanted { range, to, base, urgency });
         }
     }
 

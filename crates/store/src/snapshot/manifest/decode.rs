@@ -5,7 +5,8 @@ use raft::RangeId;
 use raft::codec::decode_snapshot_meta;
 use storage::engine::Span;
 
-use super::{FORMAT, Manifest, ManifestError, SnapshotTable, Table};
+use super::{FORMAT, Manifest, SnapshotTable, Table};
+use crate::snapshot::{FormatError, checksum};
 use crate::types::codec::{Malformed, Reader};
 
 /// The smallest encoding of a table: two keys of one byte each, its numbers, its hash, and one block.
@@ -13,14 +14,11 @@ const LEAST_TABLE: usize = 2 + 2 + 1 + 1 + 33 + 5;
 
 impl Manifest {
     /// Decodes a manifest, after verifying its checksum.
-    ///
-    /// # Errors
-    /// The bytes are not a complete encoding as produced by [`Manifest::encode`].
-    pub fn decode(bytes: &Bytes) -> Result<Self, ManifestError> {
-        let mut reader = Reader::new(content(bytes)?, bytes);
+    pub(in crate::snapshot) fn decode(bytes: &Bytes) -> Result<Self, FormatError> {
+        let mut reader = Reader::new(checksum::verify(bytes)?, bytes);
         match reader.byte()? {
             FORMAT => {}
-            found => return Err(ManifestError::NewerFormat { found }),
+            found => return Err(FormatError::NewerFormat { found }),
         }
         let range = RangeId(reader.number()?);
         let meta = decode_snapshot_meta(&reader.sized()?)?;
@@ -43,25 +41,12 @@ impl Manifest {
     }
 }
 
-fn not_canonical(what: &'static str) -> ManifestError {
+fn not_canonical(what: &'static str) -> FormatError {
     Malformed::NotCanonical { what }.into()
 }
 
-/// Returns the bytes that the checksum covers.
-pub(crate) fn content(bytes: &[u8]) -> Result<&[u8], ManifestError> {
-    match bytes.split_last_chunk() {
-        // The checksum of no bytes is zero, and unwritten space often consists of zeros.
-        Some((content, crc))
-            if !content.is_empty() && crc32fast::hash(content) == u32::from_le_bytes(*crc) =>
-        {
-            Ok(content)
-        }
-        _ => Err(ManifestError::Damaged { bytes: bytes.len() }),
-    }
-}
-
 impl Reader<'_> {
-    fn tables(&mut self, span: &Span, block_bytes: u32) -> Result<Vec<SnapshotTable>, ManifestError> {
+    fn tables(&mut self, span: &Span, block_bytes: u32) -> Result<Vec<SnapshotTable>, FormatError> {
         let count = self.count(LEAST_TABLE)?;
         let mut tables: Vec<SnapshotTable> = Vec::with_capacity(count);
         for _ in 0..count {
@@ -77,7 +62,7 @@ impl Reader<'_> {
         Ok(tables)
     }
 
-    fn table(&mut self, block_bytes: u32) -> Result<SnapshotTable, ManifestError> {
+    fn table(&mut self, block_bytes: u32) -> Result<SnapshotTable, FormatError> {
         let (first, last) = (self.sized()?.to_vec(), self.sized()?.to_vec());
         let (entries, bytes) = (self.number()?, self.number()?);
         let hash = self.sized()?;

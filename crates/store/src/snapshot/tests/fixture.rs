@@ -14,9 +14,7 @@ use storage::memory::MemoryEngine;
 
 use crate::command::effects::{Body, Change, Effects, Record, Written, encode};
 use crate::range::{RangeState, apply, state_hash};
-use crate::snapshot::{
-    ChunkContent, ChunkRequest, ChunkResponse, Format, Piece, Receiving, Settings, Snapshots,
-};
+use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Piece, Receiving, Settings, Snapshots};
 use crate::types::ClusterVersion;
 
 pub(crate) const RANGE: RangeId = RangeId(7);
@@ -173,15 +171,8 @@ impl Node {
 
     /// Makes a snapshot, and offers it to `to`.
     pub(crate) fn offer(&mut self, to: NodeId) -> (SnapshotId, SnapshotMeta) {
-        self.offer_as(Format::Listing, to)
-    }
-
-    pub(crate) fn offer_as(&mut self, format: Format, to: NodeId) -> (SnapshotId, SnapshotMeta) {
-        self.snapshots.export(self.engine.view(), meta(self.applied()), None, format, SUPPORTED).unwrap();
-        while self.snapshots.is_unfinished() {
-            self.snapshots.export_step(1).unwrap();
-        }
-        let offer = self.snapshots.reusable(self.applied(), format).expect("it was just made");
+        self.snapshots.export(self.engine.view(), meta(self.applied()), None, SUPPORTED).unwrap();
+        let offer = self.snapshots.reusable(self.applied()).expect("it was just made");
         self.snapshots.offered(to, offer.0);
         offer
     }

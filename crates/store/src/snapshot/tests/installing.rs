@@ -8,7 +8,7 @@ use storage::key::{Local, local, version};
 
 use super::fixture::{Log, Node, RANGE, Random, SUPPORTED, applied_value, carry, fetch_of};
 use crate::range::StateError;
-use crate::snapshot::manifest::ManifestError;
+use crate::snapshot::FormatError;
 use crate::snapshot::{InstallError, Receiving, Stage, finish_intent};
 use crate::types::ClusterVersion;
 
@@ -131,7 +131,7 @@ fn unreadable_intents_and_newer_cluster_versions_are_errors() {
     let mut node = Node::new(3);
     let torn = Bytes::from_static(b"torn");
     let refused = finish_intent(&node.engine, &torn, SUPPORTED);
-    assert_eq!(refused, Err(InstallError::Intent(ManifestError::Damaged { bytes: 4 })));
+    assert_eq!(refused, Err(InstallError::Intent(FormatError::Damaged { bytes: 4 })));
     assert!(node.snapshots.install().is_none());
     let (_, mut receiver) = received(1);
     let intent = receiver.snapshots.install().unwrap().intent();

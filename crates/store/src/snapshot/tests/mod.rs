@@ -2,6 +2,8 @@
 
 pub(crate) mod fixture;
 mod installing;
+mod manifest;
+mod manifest_encoder;
 mod receiving;
 mod released;
 mod sending;

@@ -7,8 +7,8 @@ use storage::engine::{Engine, Span};
 use storage::key::{encode_value, user_span, version};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, carry, data_bytes, fetch_of, meta};
-use crate::snapshot::manifest::ManifestError;
-use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Piece, Receiving};
+use crate::snapshot::FormatError;
+use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Failure, Piece, Receiving};
 use crate::types::codec::Malformed;
 
 /// Creates a sender and an empty receiver that has accepted its offer.
@@ -51,23 +51,21 @@ fn rounds(sender: &mut Node, receiver: &mut Node, rounds: usize) -> usize {
 
 #[test]
 fn every_byte_is_sent_once() {
-    for format in [Format::Listing, Format::Manifest] {
-        let (mut sender, mut receiver) = (Node::at(1, &Log::with(150, 1)), Node::new(3));
-        let (id, meta) = sender.offer_as(format, receiver.id);
-        receiver.snapshots.fetch(fetch_of(sender.id, id, meta));
-        let (receiving, sent) = carry(&mut sender, &mut receiver);
-        assert_eq!(receiving, Receiving::Received(id));
-        // Garbage is not sent.
-        sender.engine.flush().unwrap();
-        sender.engine.set_gc_threshold(user_span(b"", b""), sender.state.gc_threshold()).unwrap();
-        sender.engine.compact(|| true);
-        // Each entry has eight more bytes, and so has each table.
-        let all = size(&sender);
-        assert!((all..2 * all).contains(&sent), "{format:?}: sent {sent} bytes of {all}");
-        receiver.install();
-        assert_eq!((receiver.hash(), &receiver.state), (sender.hash(), &sender.state));
-        assert_eq!(receiver.engine.stagings(), Ok(Vec::new()));
-    }
+    let (mut sender, mut receiver) = (Node::at(1, &Log::with(150, 1)), Node::new(3));
+    let (id, meta) = sender.offer(receiver.id);
+    receiver.snapshots.fetch(fetch_of(sender.id, id, meta));
+    let (receiving, sent) = carry(&mut sender, &mut receiver);
+    assert_eq!(receiving, Receiving::Received(id));
+    // Garbage is not sent.
+    sender.engine.flush().unwrap();
+    sender.engine.set_gc_threshold(user_span(b"", b""), sender.state.gc_threshold()).unwrap();
+    sender.engine.compact(|| true);
+    // Each entry has eight more bytes, and so has each table.
+    let all = size(&sender);
+    assert!((all..2 * all).contains(&sent), "sent {sent} bytes of {all}");
+    receiver.install();
+    assert_eq!((receiver.hash(), &receiver.state), (sender.hash(), &sender.state));
+    assert_eq!(receiver.engine.stagings(), Ok(Vec::new()));
 }
 
 #[test]
@@ -334,10 +332,10 @@ fn a_wrong_list_ends_the_transfer() {
         let mut torn = whole.to_vec();
         torn[at] ^= 1;
         let failed = receive_list(&mut receiver, id, &torn.into());
-        assert!(matches!(failed, Receiving::Failed(_, Failure::Manifest(_))), "{at}: {failed:?}");
+        assert!(matches!(failed, Receiving::Failed(_, Failure::Format(_))), "{at}: {failed:?}");
     }
-    let unknown = Failure::Manifest(ManifestError::Malformed(Malformed::UnknownFlag { found: 9 }));
-    let frame = crate::snapshot::manifest::seal(vec![9]);
+    let unknown = Failure::Format(FormatError::Malformed(Malformed::UnknownFlag { found: 9 }));
+    let frame = crate::snapshot::checksum::seal(vec![9]);
     let head = 4 + u32::from_be_bytes(*whole.first_chunk().unwrap()) as usize;
     let length = (frame.len() as u32).to_be_bytes();
     let list = [&whole[..head], &length, &frame[..]].concat();

@@ -3,50 +3,42 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use storage::engine::{Engine, EngineError};
+use sha2::{Digest, Sha256};
+use storage::engine::{Engine, EngineError, Span};
+use storage::table::{self, Cut, behind};
 
-use super::fixture::{Log, Node, RANGE, SUPPORTED};
-use crate::snapshot::manifest::Manifest;
-use crate::snapshot::{
-    ChunkContent, ChunkRequest, Format, InstallError, Piece, convert_intent, finish_intent,
-};
+use super::fixture::{Log, Node, RANGE, SETTINGS, SUPPORTED, meta};
+use crate::snapshot::manifest::{Manifest, SnapshotTable, Table};
+use crate::snapshot::{Head, InstallError, convert_intent, finish_intent};
 
 /// Returns the files and the intent that version 0.1.0 had when it began to install a snapshot of `sender`.
-fn files(sender: &mut Node) -> (BTreeMap<String, Bytes>, Bytes) {
-    let (id, _) = sender.offer_as(Format::Manifest, sender.id);
-    let mut read = |piece| match sender.serve(sender.id, ChunkRequest { range: RANGE, id, piece }).content {
-        ChunkContent::Chunk { data, total, .. } => (data.to_vec(), total),
-        ChunkContent::Gone => panic!("the snapshot exists"),
-    };
-    let mut whole = |piece: &dyn Fn(u64, u32) -> Piece| {
-        let (mut content, mut block) = (Vec::new(), 0);
-        loop {
-            let (data, total) = read(piece(content.len() as u64, block));
-            content.extend(data);
-            block += 1;
-            if content.len() as u64 == total {
-                return Bytes::from(content);
-            }
+fn files(sender: &Node) -> (BTreeMap<String, Bytes>, Bytes) {
+    let (view, mut files) = (sender.engine.view(), BTreeMap::new());
+    let head = Head::of(&view, RANGE, meta(sender.applied()), SUPPORTED).unwrap();
+    let (threshold, block_bytes) = (sender.state.gc_threshold(), SETTINGS.block_bytes);
+    let [local, user] = head.spans().map(|mut rest: Span| {
+        let mut tables = Vec::new();
+        while let Some(cut) = table::cut(&view, &rest, threshold, SETTINGS.table_bytes).unwrap() {
+            let Cut { first, last, entries, content } = cut;
+            rest.start = behind(&last);
+            let hash: [u8; 32] = Sha256::digest(content.bytes()).into();
+            let name: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+            files.insert(format!("{:016x}-{name}.table", RANGE.0), content.bytes().clone());
+            let blocks = content.bytes().chunks(block_bytes as usize).map(crc32fast::hash).collect();
+            let table = Table { first, last, entries, bytes: content.size(), hash };
+            tables.push(SnapshotTable { table, blocks });
         }
-    };
-    let intent = whole(&|offset, _| Piece::List { offset });
-    let manifest = Manifest::decode(&intent).unwrap();
-    let mut files = BTreeMap::new();
-    for (table, of) in (0..).zip(manifest.tables()) {
-        let hash: String = of.table.hash.iter().map(|byte| format!("{byte:02x}")).collect();
-        files.insert(
-            format!("{:016x}-{hash}.table", RANGE.0),
-            whole(&|_, block| Piece::Block { table, block }),
-        );
-    }
-    (files, intent)
+        tables
+    });
+    let Head { range, meta, epoch, start, end, timestamp, .. } = head;
+    (files, Manifest { range, meta, epoch, start, end, timestamp, block_bytes, local, user }.encode())
 }
 
 #[test]
 fn their_files_are_adopted() {
     let log = Log::with(150, 1);
-    let (mut sender, receiver) = (Node::at(1, &log), Node::at(3, &Log::with(40, 1)));
-    let (files, intent) = files(&mut sender);
+    let (sender, receiver) = (Node::at(1, &log), Node::at(3, &Log::with(40, 1)));
+    let (files, intent) = files(&sender);
     assert!(files.len() > 5);
     let read = |name: &str| Ok(files.get(name).cloned().unwrap_or_default());
     for _ in 0..2 {
@@ -61,8 +53,8 @@ fn their_files_are_adopted() {
 
 #[test]
 fn missing_and_damaged_files_are_corruption() {
-    let (mut sender, receiver) = (Node::at(1, &Log::with(150, 1)), Node::new(3));
-    let (files, intent) = files(&mut sender);
+    let (sender, receiver) = (Node::at(1, &Log::with(150, 1)), Node::new(3));
+    let (files, intent) = files(&sender);
     let (name, content) = files.iter().nth(3).unwrap();
     let mut damaged = content.to_vec();
     damaged[30] ^= 1;

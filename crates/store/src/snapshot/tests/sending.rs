@@ -6,8 +6,7 @@ use storage::engine::{Engine, EngineError};
 
 use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SETTINGS, SUPPORTED, carry, fetch_of, meta};
 use crate::range::StateError;
-use crate::snapshot::manifest::snapshot_id;
-use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Format, Manifest, Piece, Receiving};
+use crate::snapshot::{ChunkContent, ChunkRequest, ChunkResponse, Piece, Receiving};
 
 const OTHER: NodeId = NodeId(2);
 
@@ -16,26 +15,6 @@ fn serve(node: &mut Node, id: SnapshotId, piece: Piece) -> ChunkContent {
     let ChunkResponse { range, id: of, piece: also, content } = response;
     assert_eq!((range, of, also), (RANGE, id, piece));
     content
-}
-
-/// Fetches the manifest for version 0.1.0 in pieces.
-fn manifest(node: &mut Node, id: SnapshotId) -> Manifest {
-    let mut bytes = Vec::new();
-    loop {
-        let offset = bytes.len() as u64;
-        match serve(node, id, Piece::List { offset }) {
-            ChunkContent::Chunk { data, crc, total } => {
-                assert_eq!(crc32fast::hash(&data), crc);
-                assert!(data.len() <= SETTINGS.block_bytes as usize);
-                bytes.extend_from_slice(&data);
-                if bytes.len() as u64 == total {
-                    assert_eq!(snapshot_id(&bytes), id);
-                    return Manifest::decode(&bytes.into()).unwrap();
-                }
-            }
-            ChunkContent::Gone => panic!("the snapshot is gone"),
-        }
-    }
 }
 
 fn is_gone(node: &mut Node, id: SnapshotId) -> bool {
@@ -72,30 +51,9 @@ fn tables_are_only_read_a_little_ahead_of_the_receiver() {
 }
 
 #[test]
-fn manifests_describe_the_snapshot_to_version_0_1_0() {
-    let mut node = Node::at(1, &Log::with(150, 1));
-    let (id, covered) = node.offer_as(Format::Manifest, OTHER);
-    let manifest = manifest(&mut node, id);
-    assert_eq!((manifest.range, &manifest.meta, manifest.epoch), (RANGE, &covered, 1));
-    assert_eq!(manifest.timestamp, node.state.applied().timestamp);
-    assert!(manifest.local.len() > 1 && manifest.user.len() > 5);
-    let blocks: Vec<_> = manifest.tables().map(|of| of.blocks.len()).collect();
-    assert!(blocks.iter().any(|blocks| *blocks > 3), "{blocks:?}");
-    for (table, of) in (0..).zip(manifest.tables()) {
-        for (block, expected) in (0..).zip(&of.blocks) {
-            let content = serve(&mut node, id, Piece::Block { table, block });
-            assert!(matches!(content, ChunkContent::Chunk { crc, total, .. }
-                if (crc, total) == (*expected, of.table.bytes)));
-        }
-    }
-    assert_eq!(node.snapshots.reusable(LogIndex(0), Format::Listing), None);
-}
-
-#[test]
 fn a_view_at_another_index_is_rejected() {
     let mut node = Node::at(1, &Log::with(20, 1));
-    let wrong =
-        node.snapshots.export(node.engine.view(), meta(LogIndex(19)), None, Format::Listing, SUPPORTED);
+    let wrong = node.snapshots.export(node.engine.view(), meta(LogIndex(19)), None, SUPPORTED);
     assert!(matches!(wrong, Err(StateError::Engine(EngineError::Refused { .. }))), "{wrong:?}");
 }
 
@@ -115,7 +73,7 @@ fn snapshots_are_gone_after_a_restart_and_get_new_ids() {
 #[test]
 fn a_snapshot_is_reused_while_the_log_follows_it() {
     let mut node = Node::at(1, &Log::with(60, 3));
-    let reusable = |node: &Node, base| node.snapshots.reusable(LogIndex(base), Format::Listing);
+    let reusable = |node: &Node, base| node.snapshots.reusable(LogIndex(base));
     assert_eq!(reusable(&node, 0), None);
     let offer = node.offer(OTHER);
     assert_eq!(reusable(&node, 60), Some(offer));

@@ -14,8 +14,7 @@ use super::fixture::{ENOUGH, Log, Node, RANGE, Random, SUPPORTED, fetch_of, meta
 use crate::range::gc::{flushed_threshold, gc_batch};
 use crate::range::{RangeState, state_hash};
 use crate::snapshot::{
-    ChunkContent, ChunkRequest, ChunkResponse, Failure, Format, Install, Piece, Receiving, Stage,
-    finish_intent,
+    ChunkContent, ChunkRequest, ChunkResponse, Failure, Install, Piece, Receiving, Stage, finish_intent,
 };
 
 /// The cases that the runs must cover.
@@ -35,7 +34,6 @@ enum Mark {
     StagingDamaged,
     Resumed,
     OtherSender,
-    OlderFormat,
     Parts,
     TimedOut,
     Gone,
@@ -133,13 +131,12 @@ impl World {
     fn export(&mut self) {
         let at = self.random.below(2);
         let sender = &mut self.senders[at];
-        if sender.snapshots.is_unfinished() || !self.random.one_in(12) {
+        if !self.random.one_in(12) {
             sender.snapshots.export_step(1_500).unwrap();
             return;
         }
-        let format = if self.random.one_in(4) { Format::Manifest } else { Format::Listing };
         let index = sender.applied();
-        sender.snapshots.export(sender.engine.view(), meta(index), None, format, SUPPORTED).unwrap();
+        sender.snapshots.export(sender.engine.view(), meta(index), None, SUPPORTED).unwrap();
         self.exported.insert(index, (sender.state.clone(), sender.hash()));
     }
 
@@ -147,8 +144,7 @@ impl World {
     /// progress.
     fn offer(&mut self) {
         let at = self.random.below(2);
-        let format = if self.random.one_in(4) { Format::Manifest } else { Format::Listing };
-        let Some((id, meta)) = self.senders[at].snapshots.reusable(LogIndex::ZERO, format) else { return };
+        let Some((id, meta)) = self.senders[at].snapshots.reusable(LogIndex::ZERO) else { return };
         let to = self.receiver.id;
         self.senders[at].snapshots.offered(to, id);
         let installs = self.receiver.snapshots.install().is_some();
@@ -161,9 +157,6 @@ impl World {
         }
         if self.last_sender.is_some_and(|last| last != from) {
             self.mark(Mark::OtherSender);
-        }
-        if format == Format::Manifest {
-            self.mark(Mark::OlderFormat);
         }
         self.receiver.snapshots.fetch(fetch_of(from, id, meta));
         (self.fetching, self.last_sender) = (Some(from), Some(from));

@@ -78,11 +78,11 @@ impl Side {
 }
 
 pub(super) fn wanted(to: NodeId, base: LogIndex) -> SnapshotEvent {
-    SnapshotEvent::Wanted { range: RANGE, to, base, supported: SUPPORTED, urgency: Urgency::Needed }
+    SnapshotEvent::Wanted { range: RANGE, to, base, urgency: Urgency::Needed }
 }
 
 pub(super) fn wanted_of(range: RangeId, to: NodeId, urgency: Urgency) -> SnapshotEvent {
-    SnapshotEvent::Wanted { range, to, base: LogIndex::ZERO, supported: SUPPORTED, urgency }
+    SnapshotEvent::Wanted { range, to, base: LogIndex::ZERO, urgency }
 }
 
 /// Delivers messages until the receiver calls its store. Returns that call, and the ticks that passed.

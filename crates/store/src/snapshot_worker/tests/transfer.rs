@@ -6,10 +6,8 @@ use storage::engine::Engine;
 use super::fixture::{Side, carry, round, settings, wanted};
 use crate::replica::SnapshotEvent;
 use crate::snapshot::Arrived;
-use crate::snapshot::pace::Urgency;
-use crate::snapshot::tests::fixture::{Log, RANGE, meta};
+use crate::snapshot::tests::fixture::{RANGE, meta};
 use crate::store::StoreCall;
-use crate::types::ClusterVersion;
 
 const FREE: u64 = 1 << 40;
 
@@ -93,25 +91,6 @@ fn snapshots_are_reused_while_the_log_follows_them() {
     assert!(matches!(sender.calls()[..], [StoreCall::Offer { .. }]));
 }
 
-fn wanted_by_version_0_1_0(to: NodeId) -> SnapshotEvent {
-    let (base, supported) = (LogIndex::ZERO, ClusterVersion::FIRST);
-    SnapshotEvent::Wanted { range: RANGE, to, base, supported, urgency: Urgency::Needed }
-}
-
-#[test]
-fn version_0_1_0_is_offered_a_complete_manifest() {
-    let (mut sender, mut receiver) = two();
-    let (to, index) = (receiver.node.id, sender.node.applied());
-    sender.event(wanted_by_version_0_1_0(to));
-    assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index }]);
-    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
-    assert_eq!(sender.worker.work(1), Ok(true));
-    assert!(sender.worker.take_output().is_empty(), "not all tables are known yet");
-    let [offer] = <[_; 1]>::try_from(sender.calls()).unwrap();
-    receiver.fetch(sender.node.id, &offer);
-    assert!(matches!(carry(&mut sender, &mut receiver).0, StoreCall::Received { .. }));
-}
-
 #[test]
 fn a_receiver_whose_snapshot_is_gone_is_offered_another() {
     let (mut sender, mut receiver) = two();
@@ -171,25 +150,4 @@ fn received_data_stay_until_newer_entries_are_compacted() {
     assert_eq!(cut(30, 40), there, "these entries are older than the fetch");
     assert_eq!(cut(39, 50), there);
     assert_eq!(cut(40, 60), [""; 0], "the replica has caught up from the log");
-}
-
-#[test]
-fn an_export_for_version_0_1_0_starts_over_when_the_log_outgrows_it() {
-    let (mut sender, _) = two();
-    let (to, index) = (NodeId(3), sender.node.applied());
-    sender.event(wanted_by_version_0_1_0(to));
-    sender.calls();
-    sender.event(SnapshotEvent::Covers { range: RANGE, index, meta: Some(meta(index)), bytes: None });
-    assert_eq!(sender.worker.work(1), Ok(true));
-    sender.node.apply(&Log::with(180, 1), LogIndex(180));
-    sender.event(SnapshotEvent::LogCut { range: RANGE, base: index.next(), last: LogIndex(180) });
-    assert_eq!(sender.calls(), [StoreCall::Cover { range: RANGE, index: LogIndex(180) }]);
-    let covers = SnapshotEvent::Covers {
-        range: RANGE,
-        index: LogIndex(180),
-        meta: Some(meta(LogIndex(180))),
-        bytes: None,
-    };
-    sender.event(covers);
-    assert!(matches!(sender.calls()[..], [StoreCall::Offer { .. }]));
 }

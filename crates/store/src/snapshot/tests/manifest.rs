@@ -7,9 +7,10 @@ use keys::Timestamp;
 use proptest::prelude::*;
 use raft::{Configuration, DiskId, LogIndex, LogPosition, NodeId, RangeId, SnapshotMeta, Term};
 use storage::key::{Local, local, version};
-use store::snapshot::Manifest;
-use store::snapshot::manifest::{FORMAT, ManifestError, SnapshotTable, Table, snapshot_id};
-use store::types::codec::Malformed;
+
+use crate::snapshot::FormatError;
+use crate::snapshot::manifest::{FORMAT, Manifest, SnapshotTable, Table, snapshot_id};
+use crate::types::codec::Malformed;
 
 const RANGE: RangeId = RangeId(7);
 
@@ -90,7 +91,7 @@ fn content(manifest: &Manifest) -> Vec<u8> {
 }
 
 /// Decodes a manifest. Accepted bytes must encode to the same bytes again.
-fn decoded(bytes: &Bytes) -> Result<Manifest, ManifestError> {
+fn decoded(bytes: &Bytes) -> Result<Manifest, FormatError> {
     let decoded = Manifest::decode(bytes);
     if let Ok(manifest) = &decoded {
         assert_eq!(manifest.encode(), bytes, "{manifest:?} has two encodings");
@@ -110,9 +111,9 @@ proptest! {
         let bit = at.index(8 * bytes.len());
         let mut flipped = bytes.to_vec();
         flipped[bit / 8] ^= 1 << (bit % 8);
-        prop_assert_eq!(decoded(&flipped.into()), Err(ManifestError::Damaged { bytes: bytes.len() }));
+        prop_assert_eq!(decoded(&flipped.into()), Err(FormatError::Damaged { bytes: bytes.len() }));
         let cut = at.index(bytes.len());
-        prop_assert_eq!(decoded(&bytes.slice(..cut)), Err(ManifestError::Damaged { bytes: cut }));
+        prop_assert_eq!(decoded(&bytes.slice(..cut)), Err(FormatError::Damaged { bytes: cut }));
     }
 
     #[test]
@@ -142,7 +143,7 @@ fn truncations_with_a_valid_checksum_are_rejected() {
     let content = content(&sample());
     for cut in 1..content.len() {
         let refused = decoded(&sealed(&content[..cut]));
-        assert!(matches!(refused, Err(ManifestError::Malformed(_))), "{cut}: {refused:?}");
+        assert!(matches!(refused, Err(FormatError::Malformed(_))), "{cut}: {refused:?}");
     }
     let more = decoded(&sealed(&[&content[..], &[0]].concat()));
     assert_eq!(more, Err(Malformed::Trailing { bytes: 1 }.into()));
@@ -153,10 +154,10 @@ fn newer_versions_are_distinguished_from_damage() {
     let mut bytes = content(&sample());
     // The byte after the format, the range and the length of the snapshot metadata.
     bytes[3] += 1;
-    assert_eq!(decoded(&sealed(&bytes)), Err(ManifestError::NewerMeta { found: 2 }));
+    assert_eq!(decoded(&sealed(&bytes)), Err(FormatError::NewerMeta { found: 2 }));
     bytes[0] = FORMAT + 1;
-    assert_eq!(decoded(&sealed(&bytes)), Err(ManifestError::NewerFormat { found: FORMAT + 1 }));
-    assert_eq!(decoded(&Bytes::from(vec![0; 64])), Err(ManifestError::Damaged { bytes: 64 }));
+    assert_eq!(decoded(&sealed(&bytes)), Err(FormatError::NewerFormat { found: FORMAT + 1 }));
+    assert_eq!(decoded(&Bytes::from(vec![0; 64])), Err(FormatError::Damaged { bytes: 64 }));
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn invalid_manifests_are_rejected() {
         let mut manifest = sample();
         change(&mut manifest);
         let refused = decoded(&manifest.encode());
-        let malformed = matches!(refused, Err(ManifestError::Malformed(Malformed::NotCanonical { .. })));
+        let malformed = matches!(refused, Err(FormatError::Malformed(Malformed::NotCanonical { .. })));
         assert!(malformed, "{what}: {refused:?}");
     }
 }
@@ -204,6 +205,6 @@ fn the_bytes_and_ids_never_change() {
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         text += &format!("{name} {:016x} {hex}\n", snapshot_id(&bytes).0);
     }
-    let same = text == include_str!("golden/manifest.txt");
-    assert!(same, "golden/manifest.txt differs; a new layout needs a new FORMAT:\n{text}");
+    let same = text == include_str!("manifest.txt");
+    assert!(same, "manifest.txt differs:\n{text}");
 }

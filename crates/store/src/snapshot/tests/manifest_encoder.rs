@@ -1,22 +1,15 @@
-//! Encoding of manifests.
+//! Encodes manifests as version 0.1.0 did, for the tests of their decoder.
 
 use bytes::Bytes;
 use raft::codec::encode_snapshot_meta;
 
-use super::{FORMAT, Manifest, SnapshotTable};
+use crate::snapshot::checksum::seal;
+use crate::snapshot::manifest::{FORMAT, Manifest, SnapshotTable};
 use crate::types::codec::{Sink, Writer};
-
-/// Appends the checksum.
-pub(crate) fn seal(mut content: Vec<u8>) -> Bytes {
-    let crc = crc32fast::hash(&content);
-    content.extend(crc.to_le_bytes());
-    content.into()
-}
 
 impl Manifest {
     /// Returns the encoded manifest.
-    #[must_use]
-    pub fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut meta = Vec::new();
         encode_snapshot_meta(&self.meta, &mut meta);
         let mut size = size_of::<u32>();
@@ -39,14 +32,14 @@ impl Manifest {
         for tables in [&self.local, &self.user] {
             writer.count(tables.len());
             for table in tables {
-                writer.table(table);
+                writer.manifest_table(table);
             }
         }
     }
 }
 
 impl<S: Sink> Writer<'_, S> {
-    fn table(&mut self, SnapshotTable { table, blocks }: &SnapshotTable) {
+    fn manifest_table(&mut self, SnapshotTable { table, blocks }: &SnapshotTable) {
         self.sized(&table.first);
         self.sized(&table.last);
         self.number(table.entries);
