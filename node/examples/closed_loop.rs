@@ -1,4 +1,4 @@
-//! Measures the store of a single node, without a network. Each client waits for its answer before it sends the next
+//! Measures the store of a single node, without a network. Each client waits for its response before it sends the next
 //! request: `cargo run --release -p node --example closed_loop -- --help`.
 
 use std::cell::Cell;
@@ -111,8 +111,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     })?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     LocalSet::new().block_on(&runtime, async {
-        let (requests, replies) = handle.requests();
-        spawn_local(replies);
+        let (requests, responses) = handle.requests();
+        spawn_local(responses);
         let value = Bytes::from(vec![b'v'; options.value_bytes]);
         prepare(&handle, &requests, options.ranges, &value).await?;
         measure(&handle, &requests, &options, &value).await
@@ -148,14 +148,14 @@ async fn measure(
     let counters = handle.counters();
     let count = || [counters.log_syncs.get(), counters.turns.get(), counters.shared_steps.get()];
     let (before, begun, used) = (count(), now().time, cpu_micros()?);
-    let (answers, is_on) = (Rc::new(Cell::new(0_u64)), Rc::new(Cell::new(true)));
+    let (responses, is_on) = (Rc::new(Cell::new(0_u64)), Rc::new(Cell::new(true)));
     let client = |_| {
         let (workload, requests, value) = (options.workload, requests.clone(), value.clone());
-        let (answers, is_on) = (Rc::clone(&answers), Rc::clone(&is_on));
+        let (responses, is_on) = (Rc::clone(&responses), Rc::clone(&is_on));
         spawn_local(async move {
             while is_on.get() {
                 requests.call(workload.request(&value)).await?;
-                answers.set(answers.get() + 1);
+                responses.set(responses.get() + 1);
             }
             Ok::<_, RequestError>(())
         })
@@ -166,8 +166,8 @@ async fn measure(
     try_join_all(clients).await?.into_iter().collect::<Result<(), _>>()?;
     let (seconds, after, used) = (now().time.since(begun).as_secs_f64(), count(), cpu_micros()? - used);
     let [syncs, turns, shared] = [0, 1, 2].map(|place| after[place] - before[place]);
-    let answers = answers.get() as f64;
-    println!("{:.0} op/s, {:.1} us CPU per operation", answers / seconds, used / answers);
+    let responses = responses.get() as f64;
+    println!("{:.0} op/s, {:.1} us CPU per operation", responses / seconds, used / responses);
     println!("{turns} turns, {shared} shared steps, {syncs} syncs");
     Ok(())
 }

@@ -112,7 +112,7 @@ pub(crate) fn too_many_parts(size: usize, limit: usize) -> Status {
     status(detail(&RequestError::TooLarge { what, size, limit }, |_| None))
 }
 
-/// The client has not read its earlier answers.
+/// The client has not read its earlier responses.
 pub(crate) fn unread_answers() -> ErrorDetail {
     let message = "too many answers are unread: read them, or request less at a time";
     of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message)

@@ -7,7 +7,7 @@
 //!   server                  a whole node: services and ports, startup and shutdown
 //!   metrics                 metrics for Prometheus
 //!   api, etcd, admin        the calls of clients, of etcd's clients, and of administrators
-//!   halted                  a node on which a new cluster is being founded
+//!   halted                  a node that a restore or a recovery has halted
 //!   health, transport       readiness; messages between nodes
 //!   net                     connections, and limits on the memory that they use
 //!   guard                   certificates, the names of callers, and their rights

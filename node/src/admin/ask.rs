@@ -11,7 +11,7 @@ use tonic::transport::{Channel, Error};
 use crate::transport::{AddressBook, Encrypt, connect, connect_to, with_causes};
 
 /// The timeout. A running node answers much faster.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the status of the node at `address`, a host:port, or why it is not available.
 pub(super) async fn status_at(address: &str, book: &AddressBook) -> Result<NodeStatusResponse, String> {
@@ -27,10 +27,10 @@ pub(super) async fn status_over_tls(node: NodeId, book: &AddressBook) -> Result<
 async fn status_over(
     connecting: impl Future<Output = Result<Channel, Error>>,
 ) -> Result<NodeStatusResponse, String> {
-    let answer = async {
+    let response = async {
         let channel = connecting.await.map_err(|error| with_causes(&error))?;
-        let answer = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
-        answer.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
+        let response = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
+        response.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
     };
-    timeout(PATIENCE, answer).await.unwrap_or_else(|_| Err(format!("no answer in {} s", PATIENCE.as_secs())))
+    timeout(TIMEOUT, response).await.unwrap_or_else(|_| Err(format!("no answer in {} s", TIMEOUT.as_secs())))
 }

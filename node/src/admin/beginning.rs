@@ -9,7 +9,7 @@ use raft::{ClusterId, DiskId, NodeId};
 use store::store::{AdminRequest, NodeStatus};
 use tonic::Status;
 
-use super::newcomer::check_first_voters;
+use super::join_check::check_first_voters;
 use super::{AdminService, errors, member, said, stopping};
 use crate::hex;
 
@@ -83,10 +83,10 @@ impl AdminService {
         if is_empty && named.iter().any(|voter| voter.disk_id == mine) {
             check_first_voters(&cluster_id, &named, &mine, &self.addresses).await?;
         }
-        let places = named.into_iter().map(|voter| (NodeId(voter.node), said(voter.peer_address)));
-        let places: Vec<_> = places.collect();
+        let addresses = named.into_iter().map(|voter| (NodeId(voter.node), said(voter.peer_address)));
+        let addresses: Vec<_> = addresses.collect();
         let suggest = || {
-            for (node, address) in &places {
+            for (node, address) in &addresses {
                 self.addresses.suggest(*node, address.clone());
             }
         };

@@ -5,12 +5,12 @@ mod beginning;
 mod bookmarks;
 mod errors;
 mod etcd;
-mod founding;
 mod idle;
+mod join_check;
 mod layout;
-mod newcomer;
 mod placement;
 mod ranges;
+mod recovery;
 mod removal;
 mod security;
 pub(crate) mod status;
@@ -27,10 +27,10 @@ use store::store::{AdminRequest, AdminResponse};
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
+pub(crate) use self::recovery::{RecoveryService, Stage};
 pub use beginning::Beginning;
 pub use bookmarks::BookmarksService;
 pub(crate) use etcd::EtcdDataService;
-pub(crate) use founding::{FoundingService, Stage};
 pub(crate) use idle::IdleAdmin;
 pub use ranges::RangesService;
 pub use removal::look_for_removal;
@@ -44,7 +44,7 @@ use crate::health::Readiness;
 use crate::hex;
 use crate::store_loop::{AdminCallError, Handle};
 use crate::transport::AddressBook;
-use newcomer::{Newcomer, check_learner};
+use join_check::{Candidate, check_learner};
 
 /// The administration of a running node.
 #[derive(Clone)]
@@ -72,7 +72,7 @@ impl AdminService {
 
     async fn call(&self, request: AdminRequest) -> Result<AdminResponse, Status> {
         match self.handle.admin(request).await {
-            Ok(reply) => Ok(reply),
+            Ok(response) => Ok(response),
             Err(AdminCallError::Stopping) => Err(stopping()),
             Err(AdminCallError::Refused(error)) => {
                 let replica = self.replica().await?;
@@ -207,8 +207,8 @@ impl Admin for AdminService {
         let disk = DiskId(errors::id("disk_id", &disk_id)?);
         let status = self.handle.status().await.ok_or_else(stopping)?;
         let disk_id = hex::write(disk.0);
-        let newcomer = Newcomer { node, disk_id: &disk_id, peer_address: &peer_address };
-        check_learner(newcomer, &status, &self.addresses).await?;
+        let candidate = Candidate { node, disk_id: &disk_id, peer_address: &peer_address };
+        check_learner(candidate, &status, &self.addresses).await?;
         let address = said(peer_address);
         // The address must be known before the first message is sent to it.
         self.addresses.suggest(node, address.clone());

@@ -36,8 +36,8 @@ impl RangesService {
     }
 
     async fn call(&self, request: request::Request) -> Result<(), Status> {
-        let answer = self.requests.call(request).await;
-        answer.map(drop).map_err(|error| errors::of_request(&error, |node| self.book.peer(node)))
+        let response = self.requests.call(request).await;
+        response.map(drop).map_err(|error| errors::of_request(&error, |node| self.book.peer(node)))
     }
 }
 

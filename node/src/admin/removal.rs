@@ -24,15 +24,15 @@ fn waits_for_leader(summary: &Summary) -> bool {
     follows && summary.leader.is_none() && !summary.removed
 }
 
-/// Runs until the store stops. `patience` is how long a normal election may take.
-pub async fn look_for_removal(handle: Handle, book: AddressBook, patience: Duration) {
+/// Runs until the store stops. `timeout` is how long a normal election may take.
+pub async fn look_for_removal(handle: Handle, book: AddressBook, timeout: Duration) {
     let mut summaries = handle.summary();
     let mut pause = FIRST_PAUSE;
     loop {
         if summaries.wait_for(waits_for_leader).await.is_err() {
             return;
         }
-        sleep(patience).await;
+        sleep(timeout).await;
         let summary = summaries.borrow().clone();
         if !waits_for_leader(&summary) {
             pause = FIRST_PAUSE;
@@ -54,8 +54,9 @@ async fn ask_others(summary: &Summary, book: &AddressBook) -> Option<Roster> {
     let mut asked: FuturesUnordered<_> =
         others.map(|(node, address)| ask_member(cluster, me, node, address, book)).collect();
     let mut latest: Option<Roster> = None;
-    while let Some(answer) = asked.next().await {
-        let newer = answer.filter(|new| latest.as_ref().is_none_or(|latest| new.at.index > latest.at.index));
+    while let Some(response) = asked.next().await {
+        let newer =
+            response.filter(|new| latest.as_ref().is_none_or(|latest| new.at.index > latest.at.index));
         latest = newer.or(latest);
     }
     latest
@@ -68,18 +69,18 @@ async fn ask_member(
     address: String,
     book: &AddressBook,
 ) -> Option<Roster> {
-    let answer = ask::status_at(&address, book).await.ok()?;
+    let response = ask::status_at(&address, book).await.ok()?;
     // If the id is reserved, this node is about to be added, and was not removed.
-    roster(cluster, node, &answer).filter(|_| answer.reserved != me.0)
+    roster(cluster, node, &response).filter(|_| response.reserved != me.0)
 }
 
-fn roster(cluster: ClusterId, node: NodeId, answer: &NodeStatusResponse) -> Option<Roster> {
-    let is_meant = answer.cluster_id == hex::write(cluster.0) && answer.node == node.0;
-    if !is_meant || !answer.configuration_committed || answer.removed {
+fn roster(cluster: ClusterId, node: NodeId, response: &NodeStatusResponse) -> Option<Roster> {
+    let is_meant = response.cluster_id == hex::write(cluster.0) && response.node == node.0;
+    if !is_meant || !response.configuration_committed || response.removed {
         return None;
     }
     let disk = |id: &str| Some(DiskId(errors::id("disk_id", id).ok()?));
-    let members = answer.members.iter().map(|member| Some((NodeId(member.node), disk(&member.disk_id)?)));
-    let at = status::read_position(answer.configuration_at);
+    let members = response.members.iter().map(|member| Some((NodeId(member.node), disk(&member.disk_id)?)));
+    let at = status::read_position(response.configuration_at);
     Some(Roster { cluster, at, members: members.collect::<Option<_>>()? })
 }

@@ -20,10 +20,10 @@ pub(crate) async fn look_for_successor(handle: Handle, book: AddressBook) -> Str
     loop {
         let refusing = book.refusing().await;
         let own = handle.summary().borrow().identity.member.map(|(cluster, _)| hex::write(cluster.0));
-        let mut answers: FuturesUnordered<_> =
+        let mut responses: FuturesUnordered<_> =
             refusing.iter().map(|peer| ask::status_at(peer, &book)).collect();
-        while let Some(answer) = answers.next().await {
-            if let Ok(status) = answer
+        while let Some(response) = responses.next().await {
+            if let Ok(status) = response
                 && status
                     .origin
                     .iter()

@@ -29,8 +29,8 @@ const MAX_UNDER_WAY: usize = 10_000;
 /// The interval between checks of the deadlines.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// The answers to a stream of batches. Polling it also reads the stream of requests, so a client that does not read
-/// its answers cannot send more requests.
+/// The responses to a stream of batches. Polling it also reads the stream of requests, so a client that does not read
+/// its responses cannot send more requests.
 pub struct Batches {
     executor: Executor,
     call: Call,
@@ -67,7 +67,7 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues an answer, unless the request has reached its deadline or the client is gone.
+    /// Queues a response, unless the request has reached its deadline or the client is gone.
     fn answered(&self, number: u64, result: BatchResult) {
         let mut state = self.state();
         if state.under_way.remove(&number).is_some() {
@@ -95,19 +95,20 @@ pub(super) fn check_cluster(executor: &Executor, metadata: &MetadataMap) -> Resu
 
 impl Batches {
     /// Answers a stream. `unpack` returns the requests in a message, and the names of their callers if it has any.
-    pub(super) fn answer<M: 'static>(
+    pub(super) fn respond<M: 'static>(
         executor: &Executor,
         mut request: Request<Streaming<M>>,
         unpack: fn(M) -> ForwardRequest,
     ) -> Result<Response<Streamed<BatchResponse>>, Status> {
-        let (answers, call) = (executor.answers(request.extensions()), Call::of(request.extensions_mut())?);
+        let (responses, call) =
+            (executor.responses(request.extensions()), Call::of(request.extensions_mut())?);
         let stop = stop_begins(call.closing()).boxed().fuse();
         let mut look = interval(LOOK);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let state = State { outgoing: Outgoing::new(answers.clone()), under_way: HashMap::new(), last: 0 };
+        let state = State { outgoing: Outgoing::new(responses.clone()), under_way: HashMap::new(), last: 0 };
         let shared = Arc::new(Shared { state: Mutex::new(state), waker: AtomicWaker::new() });
         let requests = Some(request.into_inner().map_ok(unpack).boxed());
-        Ok(answers.stream(Self { executor: executor.clone(), call, requests, shared, look, stop }))
+        Ok(responses.stream(Self { executor: executor.clone(), call, requests, shared, look, stop }))
     }
 
     /// Executes the whole batch, because requests that wait here would not count towards any limit.
@@ -124,7 +125,7 @@ impl Batches {
     }
 
     fn execute(&self, forwarded_for: &str, item: BatchItem) {
-        let patience = match item.deadline_millis {
+        let timeout = match item.deadline_millis {
             0 => self.executor.default_deadline(),
             millis => Duration::from_millis(millis.into()),
         };
@@ -135,7 +136,7 @@ impl Batches {
             let number = state.last;
             state
                 .under_way
-                .insert(number, UnderWay { id: item.id, deadline: Instant::now() + patience, is_write });
+                .insert(number, UnderWay { id: item.id, deadline: Instant::now() + timeout, is_write });
             number
         };
         let shared = Arc::clone(&self.shared);
@@ -196,7 +197,7 @@ impl Stream for Batches {
 }
 
 impl Drop for Batches {
-    /// The client is gone, so the remaining answers are dropped.
+    /// The client is gone, so the remaining responses are dropped.
     fn drop(&mut self) {
         let mut state = self.shared.state();
         state.under_way.clear();

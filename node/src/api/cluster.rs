@@ -110,10 +110,10 @@ impl Cluster for ClusterService {
     ) -> Result<Response<GetRoutesResponse>, Status> {
         let call = Call::of(request.extensions_mut())?;
         let (summary, known) = (self.summary()?, request.get_ref().known_version);
-        let response = self.routes.answer(&summary, known, call.gate(), call.caller());
+        let response = self.routes.respond(&summary, known, call.gate(), call.caller());
         match request.extensions().get::<Remote>() {
             None => Ok(Response::new(response)),
-            Some(remote) => remote.answers.answer(response),
+            Some(remote) => remote.responses.respond(response),
         }
     }
 }

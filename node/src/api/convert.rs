@@ -1,4 +1,4 @@
-//! Converts requests and answers between protobuf and the store, without copying keys and values.
+//! Converts requests and responses between protobuf and the store, without copying keys and values.
 
 use std::time::Duration;
 
@@ -296,7 +296,7 @@ fn operation(asked: v1::Operation) -> Result<Operation, Refused> {
     })
 }
 
-/// Converts the reply to a request of `method`. Returns `None` if the reply does not fit the method, which is a bug.
+/// Converts the response to a request of `method`. Returns `None` if the response does not fit the method, which is a bug.
 pub(super) fn response(method: Method, reply: Response, session_expiry: Duration) -> Option<ProtoResult> {
     Some(match (method, reply) {
         (Method::Get, Response::Value { timestamp, found }) => {
@@ -527,12 +527,12 @@ mod tests {
             version: Timestamp(4),
             value: Some(Bytes::from_static(b"there")),
         };
-        let Some(ProtoResult::Write(answer)) =
+        let Some(ProtoResult::Write(result)) =
             response(Method::Write, Response::Write(failed), Duration::ZERO)
         else {
             panic!("no answer to a write");
         };
-        let failure = answer.failure.unwrap();
+        let failure = result.failure.unwrap();
         let current = failure.current.unwrap();
         assert_eq!((failure.index, current.version, &current.value[..]), (3, 4, &b"there"[..]));
         assert_eq!(response(Method::Get, Response::Done, Duration::ZERO), None);

@@ -1,4 +1,4 @@
-//! Dispatches a checked request to the store that serves it, and brings the answer back.
+//! Dispatches a checked request to the store that serves it, and brings the response back.
 
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,7 @@ pub(super) struct Dispatch<F> {
     pub(super) checked_by: u64,
     pub(super) range: Option<RangeId>,
     pub(super) redirects: u8,
-    /// Called with the answer.
+    /// Called with the response.
     pub(super) then: F,
 }
 
@@ -52,14 +52,14 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
             // If another node leads by now, the client should learn that.
             let then = self.then;
             return forwarder
-                .forward(leader, &self.caller, item(request), move |answer| then(doubt.explain(answer)));
+                .forward(leader, &self.caller, item(request), move |response| then(doubt.explain(response)));
         }
         let caller = self.caller.clone();
-        forwarder.forward(leader, &caller, item(request.clone()), move |answer| match &answer.result {
+        forwarder.forward(leader, &caller, item(request.clone()), move |response| match &response.result {
             Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::NotLeader(named)), .. })) => {
                 self.redirect(NodeId(named.leader_node), request);
             }
-            _ => (self.then)(doubt.explain(answer)),
+            _ => (self.then)(doubt.explain(response)),
         });
     }
 
@@ -71,19 +71,19 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
                 executor
                     .0
                     .requests
-                    .send_by(self.by, self.range, request, move |reply| self.served(kept, reply));
+                    .send_by(self.by, self.range, request, move |response| self.served(kept, response));
             }
             Err(error) => self.refuse(error),
         }
     }
 
-    pub(super) fn served(self, kept: Option<ProtoRequest>, reply: request::Result<Response>) {
-        if let Some(refused) = self.late_refusal(kept.as_ref(), &reply) {
+    pub(super) fn served(self, kept: Option<ProtoRequest>, response: request::Result<Response>) {
+        if let Some(refused) = self.late_refusal(kept.as_ref(), &response) {
             self.executor.0.book.guard().tally().refused(&refused);
             return self.refuse(errors::refused(&refused));
         }
-        match (reply, kept) {
-            (Ok(reply), kept) => self.answer(kept.as_ref(), reply),
+        match (response, kept) {
+            (Ok(response), kept) => self.respond(kept.as_ref(), response),
             (Err(RequestError::NotLeader { leader: Some(leader) }), Some(request))
                 if self.executor.0.forwarder.is_some() =>
             {
@@ -114,21 +114,21 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
 
     /// Returns the deadline for the next node.
     fn millis_left(&self) -> u32 {
-        let patience = match self.deadline_millis {
+        let timeout = match self.deadline_millis {
             millis if self.redirects == 0 => return millis,
             0 => self.executor.default_deadline(),
             millis => Duration::from_millis(millis.into()),
         };
-        u32::try_from(patience.saturating_sub(self.begun.elapsed()).as_millis()).unwrap_or(u32::MAX).max(1)
+        u32::try_from(timeout.saturating_sub(self.begun.elapsed()).as_millis()).unwrap_or(u32::MAX).max(1)
     }
 
-    /// Returns why the caller must not get a reply, although its request was allowed.
+    /// Returns why the caller must not get a response, although its request was allowed.
     fn late_refusal(
         &self,
         request: Option<&ProtoRequest>,
-        reply: &request::Result<Response>,
+        response: &request::Result<Response>,
     ) -> Option<Refusal> {
-        if let Err(RequestError::NotOwner { what }) = reply {
+        if let Err(RequestError::NotOwner { what }) = response {
             return Some(Refusal::NotOwner(self.caller.clone(), what));
         }
         // A node that caught up for this read may return what was written after the right was taken away.
@@ -141,7 +141,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
         self.executor.0.book.guard().gate().first_readable(&self.caller, key) == Some(key)
     }
 
-    fn answer(self, request: Option<&ProtoRequest>, reply: Response) {
+    fn respond(self, request: Option<&ProtoRequest>, reply: Response) {
         let Some(mut response) =
             convert::response(self.method, reply, self.executor.0.settings.session_expiry)
         else {

@@ -23,7 +23,7 @@ use super::times::RequestTimes;
 use crate::errors;
 use crate::etcd::wire::{self, Asked, Outcome};
 use crate::guard::Call;
-use crate::net::{Answers, Remote, ResponseMemory};
+use crate::net::{Remote, ResponseMemory, Responses};
 use crate::store_loop::{Applied, Handle, RequestSender, Summary};
 use crate::transport::{AddressBook, Forwarder};
 
@@ -79,14 +79,14 @@ impl Executor {
         }))
     }
 
-    /// Returns the unread answers on the connection of a request with these extensions.
-    pub(crate) fn answers(&self, of: &Extensions) -> Answers {
-        self.answers_of(of.get())
+    /// Returns the unread responses on the connection of a request with these extensions.
+    pub(crate) fn responses(&self, of: &Extensions) -> Responses {
+        self.responses_of(of.get())
     }
 
-    /// Returns the unread answers of a client. On the socket file, each call counts by itself.
-    pub(super) fn answers_of(&self, remote: Option<&Remote>) -> Answers {
-        remote.map_or_else(|| Answers::new(&self.0.response_memory), |remote| remote.answers.clone())
+    /// Returns the unread responses of a client. On the socket file, each call counts by itself.
+    pub(super) fn responses_of(&self, remote: Option<&Remote>) -> Responses {
+        remote.map_or_else(|| Responses::new(&self.0.response_memory), |remote| remote.responses.clone())
     }
 
     /// Returns the deadline of requests that do not set one.
@@ -94,7 +94,7 @@ impl Executor {
         self.0.settings.deadline
     }
 
-    /// Executes a request. `then` is called with the answer, on the runtime of the services and possibly at once.
+    /// Executes a request. `then` is called with the response, on the runtime of the services and possibly at once.
     /// `forwarded_for` is the name of the caller if a member has forwarded the request, and is ignored otherwise.
     pub(super) fn execute(
         &self,
@@ -115,7 +115,7 @@ impl Executor {
         let then = move |result| {
             times.add(method, begun.elapsed());
             drop(forwarded);
-            then(sql_keys::answer_to(method, result));
+            then(sql_keys::response_to(method, result));
         };
         if let Err(error) = convert::check_counts(&request, self.0.settings.batch_operations) {
             return then(refusal(id, self.detail(&error)));
@@ -193,7 +193,7 @@ impl Executor {
     pub(super) fn read(
         &self,
         request: ProtoRequest,
-        patience: Duration,
+        timeout: Duration,
         then: impl FnOnce(BatchResult) + Send + 'static,
     ) {
         let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
@@ -202,7 +202,7 @@ impl Executor {
             id: 0,
             method: Method::of(&request),
             begun: Instant::now(),
-            deadline_millis: u32::try_from(patience.as_millis()).unwrap_or(u32::MAX),
+            deadline_millis: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
             caller: Caller::Local,
             by: Requester::default(),
             checked_by: u64::MAX,
@@ -226,7 +226,7 @@ impl Executor {
         self.0.summary.borrow().cluster_version
     }
 
-    /// Returns a barrier that is new enough for all replies of the store so far.
+    /// Returns a barrier that is new enough for all responses of the store so far.
     pub(super) fn barrier(&self) -> u64 {
         self.0.applied.barrier()
     }

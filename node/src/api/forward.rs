@@ -44,6 +44,6 @@ impl Forward for ForwardService {
         }
         let executor =
             if request.metadata().contains_key(DETOUR) { &self.passing_on } else { &self.executor };
-        Batches::answer(executor, request, |forwarded| forwarded)
+        Batches::respond(executor, request, |forwarded| forwarded)
     }
 }

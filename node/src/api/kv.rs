@@ -25,7 +25,7 @@ use super::unary;
 use super::watch::{WatchStream, Watching};
 use crate::errors;
 use crate::guard::Call;
-use crate::net::{Answers, Bounded, Deadline, Remote};
+use crate::net::{Bounded, Deadline, Remote, Responses};
 
 type Response = http::Response<Body>;
 
@@ -41,8 +41,8 @@ pub(crate) enum KvMethod {
 #[derive(Clone, Copy)]
 pub(crate) struct UnaryMethod {
     decode: fn(Bytes) -> Result<ProtoRequest, DecodeError>,
-    /// Takes the unread answers of the connection, and the maximum size of a message.
-    respond: fn(ProtoResult, &Answers, usize) -> Result<Response, Status>,
+    /// Takes the unread responses of the connection, and the maximum size of a message.
+    respond: fn(ProtoResult, &Responses, usize) -> Result<Response, Status>,
 }
 
 impl KvMethod {
@@ -54,8 +54,8 @@ impl KvMethod {
                 match $name {
                     $(stringify!($method) => Some(UnaryMethod {
                         decode: |message| Message::decode(message).map(ProtoRequest::$method),
-                        respond: |result, answers, most| match result {
-                            ProtoResult::$method(answer) => unary::respond(answers.answer(answer)?, most),
+                        respond: |result, responses, most| match result {
+                            ProtoResult::$method(response) => unary::respond(responses.respond(response)?, most),
                             _ => Err(mismatch()),
                         },
                     }),)*
@@ -100,7 +100,7 @@ impl KvService {
         request: http::Request<Bounded<Body>>,
     ) -> Result<impl Future<Output = Result<Response, Status>> + use<>, Status> {
         unary::check_encoding(request.headers())?;
-        let (answers, body) = (self.executor.answers_of(remote), request.into_body());
+        let (responses, body) = (self.executor.responses_of(remote), request.into_body());
         Ok(async move {
             let message = unary::receive(body).await?;
             let request = (method.decode)(message).map_err(|error| Status::internal(error.to_string()))?;
@@ -109,7 +109,7 @@ impl KvService {
             let deadline =
                 deadline.map_or_else(|| Instant::now() + self.executor.default_deadline(), |Deadline(at)| at);
             let result = self.execute(&call, deadline, request).await?;
-            (method.respond)(result, &answers, self.message_bytes)
+            (method.respond)(result, &responses, self.message_bytes)
         })
     }
 
@@ -117,7 +117,7 @@ impl KvService {
         let open = |request: Request<Streaming<BatchRequest>>| {
             check_cluster(&self.executor, request.metadata())?;
             let unpack = |BatchRequest { items }| ForwardRequest { items, callers: Vec::new() };
-            Batches::answer(&self.executor, request, unpack)
+            Batches::respond(&self.executor, request, unpack)
         };
         self.grpc().streaming(service_fn(|request| ready(open(request))), request).await
     }
@@ -145,8 +145,8 @@ impl KvService {
         deadline: Instant,
         request: ProtoRequest,
     ) -> impl Future<Output = Result<ProtoResult, Status>> + use<> {
-        let patience = deadline.saturating_duration_since(Instant::now());
-        let deadline_millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX).max(1);
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let deadline_millis = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX).max(1);
         let is_write = Method::of(&request).is_write();
         let (responded, response) = oneshot::channel();
         self.executor.execute(

@@ -82,7 +82,7 @@ impl Method {
         !matches!(self, Method::Get | Method::Scan | Method::Begin)
     }
 
-    /// Returns whether the method may change what is stored, so that a lost answer leaves its outcome unknown.
+    /// Returns whether the method may change what is stored, so that a lost response leaves its outcome unknown.
     pub(crate) fn is_write(self) -> bool {
         self.needs_leader()
             && !matches!(self, Method::Claim | Method::ReleaseClaims | Method::Changes | Method::KeepAlive)

@@ -50,15 +50,15 @@ impl Doubt {
         Self(versions.filter(|(needed, present)| present < needed))
     }
 
-    /// Returns the answer for the client.
-    pub(super) fn explain(self, answer: BatchResult) -> BatchResult {
-        let Some((needed, present)) = self.0 else { return answer };
-        match answer.result {
+    /// Returns the response for the client.
+    pub(super) fn explain(self, response: BatchResult) -> BatchResult {
+        let Some((needed, present)) = self.0 else { return response };
+        match response.result {
             Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::Invalid(_)), denied: None, .. })) => {
                 let error = RequestError::NeedsUpgrade { needed, present };
-                refusal(answer.id, errors::detail(&error, |_| None))
+                refusal(response.id, errors::detail(&error, |_| None))
             }
-            _ => answer,
+            _ => response,
         }
     }
 }

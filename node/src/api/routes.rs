@@ -26,7 +26,7 @@ pub(super) struct ClientRoutes {
 
 impl ClientRoutes {
     /// Returns the routes for a caller that has those of version `known`.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &self,
         summary: &Summary,
         known: u64,

@@ -15,7 +15,7 @@ use proto::v1::{
 use super::method::Method;
 
 /// Returns a request that leaves SQL's keys out of its range deletes. A `DeleteRange` may become a `Write`, which deletes
-/// the keys on both sides at once. So pass the answer through [`answer_to`].
+/// the keys on both sides at once. So pass the response through [`response_to`].
 pub(super) fn spared_by(request: Request) -> Request {
     match request {
         Request::DeleteRange(DeleteRangeRequest { start, end, attempt, keyspace })
@@ -42,12 +42,12 @@ fn deletes(DeleteRangeOperation { start, end }: DeleteRangeOperation) -> impl It
         .map(|(start, end)| Operation { kind: Some(Kind::DeleteRange(DeleteRangeOperation { start, end })) })
 }
 
-/// Gives an answer the form of the method that the client has called.
-pub(super) fn answer_to(method: Method, mut answer: BatchResult) -> BatchResult {
+/// Gives a response the form of the method that the client has called.
+pub(super) fn response_to(method: Method, mut response: BatchResult) -> BatchResult {
     if let (Method::DeleteRange, &Some(ProtoResult::Write(WriteResponse { deleted, timestamp, .. }))) =
-        (method, &answer.result)
+        (method, &response.result)
     {
-        answer.result = Some(ProtoResult::DeleteRange(DeleteRangeResponse { deleted, timestamp }));
+        response.result = Some(ProtoResult::DeleteRange(DeleteRangeResponse { deleted, timestamp }));
     }
-    answer
+    response
 }

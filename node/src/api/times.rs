@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::method::Method;
 use crate::store_loop::Times;
 
-/// Durations from the arrival of a request to its answer, including refusals.
+/// Durations from the arrival of a request to its response, including refusals.
 #[derive(Debug, Default)]
 pub struct RequestTimes {
     methods: [Times; Method::NAMES.len()],

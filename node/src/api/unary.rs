@@ -50,9 +50,9 @@ pub(super) async fn receive(mut body: Bounded<Body>) -> Result<Bytes, Status> {
     }
 }
 
-/// Encodes an answer of at most `most` bytes, with the status of a successful call.
-pub(super) fn respond(answer: Response<impl Message>, most: usize) -> Result<http::Response<Body>, Status> {
-    let (metadata, message, extensions) = answer.into_parts();
+/// Encodes a response of at most `most` bytes, with the status of a successful call.
+pub(super) fn respond(result: Response<impl Message>, most: usize) -> Result<http::Response<Body>, Status> {
+    let (metadata, message, extensions) = result.into_parts();
     let length = message.encoded_len();
     let Some(declared) = u32::try_from(length).ok().filter(|_| length <= most) else {
         return Err(Status::out_of_range(format!(
@@ -153,10 +153,11 @@ mod tests {
     #[test]
     fn an_answer_is_sent_up_to_the_limit() {
         let message = PutRequest { key: "key".into(), ..PutRequest::default() };
-        let (answer, length) = (|| Response::new(message.clone()), message.encoded_len());
-        let sent = respond(answer(), length).unwrap().into_body().collect().now_or_never().unwrap().unwrap();
+        let (response, length) = (|| Response::new(message.clone()), message.encoded_len());
+        let sent =
+            respond(response(), length).unwrap().into_body().collect().now_or_never().unwrap().unwrap();
         assert_eq!(sent.trailers().unwrap()[STATUS], "0");
         assert_eq!(sent.to_bytes(), framed(&message.encode_to_vec()));
-        assert_eq!(respond(answer(), length - 1).unwrap_err().code(), Code::OutOfRange);
+        assert_eq!(respond(response(), length - 1).unwrap_err().code(), Code::OutOfRange);
     }
 }

@@ -24,7 +24,7 @@ const NODES: u16 = 3;
 /// The maximum memory of each node: development needs no more.
 const MAX_MEMORY: Size = Size(1 << 30);
 /// How long to wait for a leader.
-const PATIENCE: Duration = Duration::from_secs(20);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// The first of the ports that the nodes listen on.
@@ -182,9 +182,12 @@ async fn begin(ports: Ports, administrator: Option<&Folder>) -> Result<u64, Term
         }
     };
     let late = |_| {
-        failed(format!("no leader was elected within {} s; --log-level info shows why", PATIENCE.as_secs()))
+        failed(format!(
+            "no leader was elected within {} s; --log-level info shows why",
+            LEADER_TIMEOUT.as_secs()
+        ))
     };
-    tokio::time::timeout(PATIENCE, leader).await.map_err(late)?
+    tokio::time::timeout(LEADER_TIMEOUT, leader).await.map_err(late)?
 }
 
 async fn status(node: &mut Admin) -> Result<NodeStatusResponse, Termination> {

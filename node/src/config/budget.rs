@@ -47,7 +47,7 @@ pub struct Budget {
     pub data_memtable: usize,
     /// The index and the write buffer of the log.
     pub log_buffers: usize,
-    /// Requests, envelopes and answers that wait in queues, all queues together.
+    /// Requests, envelopes and responses that wait in queues, all queues together.
     pub inboxes: usize,
     /// Own proposals that are not committed yet, or requests being forwarded to the leader. The same amount again is
     /// for entries from a leader that are not durable yet.

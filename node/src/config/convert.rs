@@ -14,7 +14,7 @@ use super::{Budget, cpu_limit};
 
 /// The default length of a lease, in percent of a heartbeat. It outlasts one heartbeat that is lost or late.
 const LEASE_PERCENT: u32 = 270;
-/// More than the tags, lengths and version of a row take in an answer.
+/// More than the tags, lengths and version of a row take in a response.
 const AROUND_A_ROW: usize = 32;
 /// The bytes per second and core that a node sends for balancing while there are clients. With the compactions that follow
 /// on both nodes, this takes about 3 % of a core.
@@ -118,7 +118,7 @@ impl Config {
     /// Returns the settings of the watches.
     #[must_use]
     pub fn watches(&self, budget: &Budget) -> store::watch::Settings {
-        // Every stuck reader keeps a response or two in the memory for unread answers.
+        // Every stuck reader keeps a response or two in the memory for unread responses.
         let page_bytes = self.page_bytes.0.min(128 << 10);
         store::watch::Settings {
             limits: Limits { page_bytes, ..self.limits() },
@@ -141,7 +141,7 @@ impl Config {
 
     /// Returns how long a request of etcd's API may wait. As in etcd, it outlasts an election.
     #[must_use]
-    pub fn etcd_patience(&self) -> Duration {
+    pub fn etcd_timeout(&self) -> Duration {
         self.deadline.saturating_add(self.election_timeout.saturating_mul(2))
     }
 

@@ -17,7 +17,7 @@ use tonic::{Request, Response, Status};
 use super::wire::{Asked, Outcome};
 use super::{Etcd, RETRY, errors, rights};
 use crate::guard::Call;
-use crate::net::{Answers, Streamed, Unread, stop_begins};
+use crate::net::{Responses, Streamed, Unread, stop_begins};
 use crate::store_loop::EtcdApplied;
 
 /// Requests up to this size are not counted. The limits on calls and connections bound them.
@@ -28,7 +28,7 @@ const SMALL_BYTES: usize = 2 << 10;
 pub(super) struct Client {
     pub(super) etcd: Etcd,
     pub(super) call: Call,
-    pub(super) answers: Answers,
+    pub(super) responses: Responses,
     /// Whether it prefers an error to waiting for a leader.
     pub(super) requires_leader: bool,
     /// Whether it only removes a key that its call has written. That must work even if its token has expired.
@@ -60,7 +60,7 @@ impl Etcd {
             etcd: self.clone(),
             large: None,
             is_cleaning_up: false,
-            answers: self.0.executor.answers(request.extensions()),
+            responses: self.0.executor.responses(request.extensions()),
             call: Call::take(request.extensions_mut())?,
             requires_leader: request.metadata().get("hasleader").is_some_and(|value| value == "true"),
         };
@@ -94,10 +94,10 @@ impl Client {
     }
 
     /// Returns a message that may be large. It counts as unread until it is sent.
-    pub(super) fn respond<T: Message>(&self, answer: T) -> Response<T> {
+    pub(super) fn respond<T: Message>(&self, response: T) -> Response<T> {
         match &self.large {
-            Some(large) => self.answers.count_as(Response::new(answer), Arc::clone(large)),
-            None => self.answers.hold(answer),
+            Some(large) => self.responses.count_as(Response::new(response), Arc::clone(large)),
+            None => self.responses.hold(response),
         }
     }
 
@@ -106,24 +106,24 @@ impl Client {
         &self,
         messages: impl Stream<Item = Result<T, Status>> + Send + 'static,
     ) -> Response<Streamed<T>> {
-        let response = self.answers.stream(messages);
+        let response = self.responses.stream(messages);
         match &self.large {
-            Some(large) => self.answers.count_as(response, Arc::clone(large)),
+            Some(large) => self.responses.count_as(response, Arc::clone(large)),
             None => response,
         }
     }
 
-    /// Like [`Client::respond`], for an answer of the leader that can be asked for again.
-    pub(super) fn respond_if_room<T: Message>(&self, answer: T) -> Result<Response<T>, Status> {
-        let has_room = self.answers.admits(answer.encoded_len());
-        has_room.then(|| self.respond(answer)).ok_or_else(errors::too_many_requests)
+    /// Like [`Client::respond`], for a response of the leader that can be asked for again.
+    pub(super) fn respond_if_admitted<T: Message>(&self, response: T) -> Result<Response<T>, Status> {
+        let has_room = self.responses.admits(response.encoded_len());
+        has_room.then(|| self.respond(response)).ok_or_else(errors::too_many_requests)
     }
 
     /// Counts a request for as long as it may have to wait. It is kept in two forms meanwhile.
     pub(super) fn count_request(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, Status> {
-        let room = &self.etcd.0.node.requests;
+        let memory = &self.etcd.0.node.requests;
         (bytes > SMALL_BYTES)
-            .then(|| room.try_take(2 * bytes).ok_or_else(errors::too_many_requests))
+            .then(|| memory.try_take(2 * bytes).ok_or_else(errors::too_many_requests))
             .transpose()
     }
 
@@ -138,12 +138,12 @@ impl Client {
         self.authorize(|check| rights::of_command(command, check))?;
         asked.check_size()?;
         let asked = Arc::new(asked);
-        let deadline = Instant::now() + self.etcd.0.node.patience;
-        let room = self.room_for_result(command, deadline).await?;
+        let deadline = Instant::now() + self.etcd.0.node.timeout;
+        let memory = self.reserve_for_result(command, deadline).await?;
         // etcd's clients do not repeat writes, because they cannot tell whether that is safe.
         let outcome = loop {
-            if room.is_some() && !self.answers.admits_any_size() {
-                self.await_memory(|| self.answers.admits_any_size()).await?;
+            if memory.is_some() && !self.responses.admits_any_size() {
+                self.await_memory(|| self.responses.admits_any_size()).await?;
             }
             let error = match self.attempt(&asked, command, deadline).await? {
                 Ok(outcome) => break outcome,
@@ -170,7 +170,7 @@ impl Client {
     }
 
     /// Waits for room for the keys and values that a write may return. Their size is only known once it is done.
-    async fn room_for_result(
+    async fn reserve_for_result(
         &self,
         command: &Command,
         deadline: Instant,
@@ -218,7 +218,7 @@ impl Client {
         }
         let mut applied = node.handle.applied.watch_etcd();
         tokio::select! {
-            _ = timeout(node.patience, async { applied.wait_for(is_over).await.is_ok() }) => {}
+            _ = timeout(node.timeout, async { applied.wait_for(is_over).await.is_ok() }) => {}
             () = stop_begins(self.call.closing()) => {}
         }
     }

@@ -11,7 +11,7 @@ use etcd_proto::v3electionpb::{
 use futures_util::stream;
 use tonic::{Request, Response, Status};
 
-use super::lock_queue::{Changes, Place, Queue, lease_or_new, revision};
+use super::lock_queue::{Changes, Queue, QueueEntry, lease_or_new, revision};
 use super::{Client, Etcd};
 use crate::net::Streamed;
 
@@ -31,9 +31,9 @@ impl Election for Etcd {
         let (mut client, CampaignRequest { name, lease, value }) = self.client(request)?;
         let lease = lease_or_new(&mut client, lease).await?;
         let waiter = Queue::new(&name).join(&client, lease, Some(value)).await?;
-        let (header, place) = (waiter.joined, waiter.place.clone());
+        let (header, entry) = (waiter.joined, waiter.entry.clone());
         waiter.wait(NOT_LEADER).await?;
-        let leader = Some(LeaderKey { name, key: place.key, rev: place.created, lease });
+        let leader = Some(LeaderKey { name, key: entry.key, rev: entry.created, lease });
         Ok(Response::new(CampaignResponse { header, leader }))
     }
 
@@ -44,7 +44,7 @@ impl Election for Etcd {
         let (mut client, ProclaimRequest { leader, value }) = self.client(request)?;
         let LeaderKey { key, rev, lease, .. } = leader.ok_or_else(|| Status::unknown(NO_KEY))?;
         let lease = lease_or_new(&mut client, lease).await?;
-        let set = Place { key, created: rev }.set(&mut client, value, lease).await?;
+        let set = QueueEntry { key, created: rev }.set(&mut client, value, lease).await?;
         let response = set.succeeded.then_some(ProclaimResponse { header: set.header });
         response.map(Response::new).ok_or_else(|| Status::unknown(NOT_LEADER))
     }
@@ -70,7 +70,7 @@ impl Election for Etcd {
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
         let (mut client, ResignRequest { leader }) = self.client(request)?;
         let LeaderKey { key, rev, .. } = leader.ok_or_else(|| Status::unknown(NO_KEY))?;
-        let header = Place { key, created: rev }.leave(&mut client).await?.header;
+        let header = QueueEntry { key, created: rev }.leave(&mut client).await?.header;
         Ok(Response::new(ResignResponse { header }))
     }
 }

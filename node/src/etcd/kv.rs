@@ -14,7 +14,7 @@ use crate::net::Streamed;
 impl Client {
     pub(super) async fn txn(&mut self, asked: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
         let command = Command::Txn(convert::txn(&asked)?);
-        let _room = self.count_request(command.size().max(asked.encoded_len()))?;
+        let _memory = self.count_request(command.size().max(asked.encoded_len()))?;
         let outcome = match command {
             Command::Txn(txn) if txn.is_read_only() => {
                 return self.read_txn(txn, convert::is_serializable(&asked)).await;
@@ -22,7 +22,7 @@ impl Client {
             command => self.run_as(Asked::Txn(asked), &command).await?,
         };
         let response = outcome.txn.ok_or_else(errors::mismatch)?;
-        if self.answers.must_drop(response.encoded_len()) {
+        if self.responses.must_drop(response.encoded_len()) {
             return Err(errors::response_dropped());
         }
         Ok(pb::TxnResponse { header: self.header(outcome.revision), ..response })

@@ -106,14 +106,14 @@ impl Lease for Etcd {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let (mut client, requests) = self.client(request)?;
         client.authorize(|check| check(Need::AnyOf(&[Verb::EtcdWrite])))?;
-        let (closing, connection) = (client.call.closing(), client.answers.clone());
-        let answers = requests.take_until(stop_begins(closing.clone())).map(move |asked| {
+        let (closing, connection) = (client.call.closing(), client.responses.clone());
+        let responses = requests.take_until(stop_begins(closing.clone())).map(move |asked| {
             let client = client.clone();
             async move { client.keep_alive(asked?.id).await }
         });
         let end = stream::once(async move { *closing.borrow() })
             .filter_map(|is_closing| ready(is_closing.then(|| Err(errors::stopped()))));
-        Ok(connection.stream(answers.buffered(KEEP_ALIVES).chain(end)))
+        Ok(connection.stream(responses.buffered(KEEP_ALIVES).chain(end)))
     }
 
     async fn lease_time_to_live(
@@ -122,7 +122,7 @@ impl Lease for Etcd {
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
         let (mut client, asked) = self.client(request)?;
         let response = client.time_to_live(asked).await?;
-        client.respond_if_room(response)
+        client.respond_if_admitted(response)
     }
 
     async fn lease_leases(
@@ -132,6 +132,6 @@ impl Lease for Etcd {
         let (mut client, asked) = self.client(request)?;
         let outcome = client.run(Asked::Leases(asked)).await?;
         let leases = outcome.leases.into_iter().map(|id| pb::LeaseStatus { id }).collect();
-        client.respond_if_room(pb::LeaseLeasesResponse { header: self.header(outcome.revision), leases })
+        client.respond_if_admitted(pb::LeaseLeasesResponse { header: self.header(outcome.revision), leases })
     }
 }

@@ -17,7 +17,7 @@ impl Lock for Etcd {
         let (mut client, LockRequest { name, lease }) = self.client(request)?;
         let lease = lease_or_new(&mut client, lease).await?;
         let waiter = Queue::new(&name).join(&client, lease, None).await?;
-        let key = waiter.place.key.clone();
+        let key = waiter.entry.key.clone();
         Ok(Response::new(LockResponse { header: waiter.wait(EXPIRED).await?, key }))
     }
 

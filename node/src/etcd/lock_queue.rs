@@ -31,7 +31,7 @@ pub(super) struct Queue {
 
 /// A key in a queue. A later key with the same name is another place.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct QueueEntry {
     pub(super) key: Bytes,
     pub(super) created: i64,
 }
@@ -41,7 +41,7 @@ pub(super) struct Place {
 pub(super) struct Waiter {
     client: Client,
     queue: Queue,
-    pub(super) place: Place,
+    pub(super) entry: QueueEntry,
     /// The header of the write with which it has joined.
     pub(super) joined: Option<ResponseHeader>,
     /// False while the lease may hold the lock by an earlier call, and once this one is answered.
@@ -80,7 +80,7 @@ impl Queue {
     async fn add(self, mut client: Client, lease: i64, value: Option<Bytes>) -> Result<Waiter, Status> {
         let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
         let key = Bytes::from([&self.start, id.as_bytes()].concat());
-        let absent = Place { key: key.clone(), created: 0 };
+        let absent = QueueEntry { key: key.clone(), created: 0 };
         // The queue is read later, because a write must not have to pass the deleted keys of earlier holders.
         let txn = TxnRequest {
             compare: vec![absent.is_unchanged()],
@@ -89,8 +89,9 @@ impl Queue {
             failure: vec![absent.read(), absent.put(value, lease)],
         };
         let (joined, [own]) = found(client.txn(txn).await.map_err(as_in_recipe)?);
-        let place = Place { key, created: own.as_ref().map_or(revision(joined), |own| own.create_revision) };
-        Ok(Waiter { client, queue: self, place, joined, is_waiting: own.is_none() })
+        let entry =
+            QueueEntry { key, created: own.as_ref().map_or(revision(joined), |own| own.create_revision) };
+        Ok(Waiter { client, queue: self, entry, joined, is_waiting: own.is_none() })
     }
 }
 
@@ -100,7 +101,7 @@ impl Waiter {
     pub(super) async fn wait(mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
         let reached = self.reach_front(lost).await;
         if std::mem::take(&mut self.is_waiting) && reached.is_err() {
-            // Before the answer, because a node that stops only waits for its calls.
+            // Before the response, because a node that stops only waits for its calls.
             self.abandon().await;
         }
         reached
@@ -112,10 +113,10 @@ impl Waiter {
         let is_own = Compare {
             target: CompareTarget::Mod.into(),
             target_union: Some(TargetUnion::ModRevision(revision(self.joined))),
-            ..self.place.is_unchanged()
+            ..self.entry.is_unchanged()
         };
         let txn =
-            TxnRequest { compare: vec![is_own], success: vec![self.place.delete()], failure: Vec::new() };
+            TxnRequest { compare: vec![is_own], success: vec![self.entry.delete()], failure: Vec::new() };
         async move {
             if let Err(error) = client.txn(txn).await {
                 tracing::debug!(%error, "the key of a waiter stays until its lease ends");
@@ -124,16 +125,16 @@ impl Waiter {
     }
 
     async fn reach_front(&mut self, lost: &str) -> Result<Option<ResponseHeader>, Status> {
-        let Self { client, queue, place, joined, is_waiting } = self;
+        let Self { client, queue, entry, joined, is_waiting } = self;
         let ahead = RangeRequest {
             sort_order: SortOrder::Descend.into(),
-            max_create_revision: place.created - 1,
+            max_create_revision: entry.created - 1,
             keys_only: true,
             ..queue.first()
         };
         let look = TxnRequest {
-            compare: vec![place.is_unchanged()],
-            success: vec![place.read(), read(ahead)],
+            compare: vec![entry.is_unchanged()],
+            success: vec![entry.read(), read(ahead)],
             failure: Vec::new(),
         };
         loop {
@@ -144,7 +145,7 @@ impl Waiter {
                     return Ok(header);
                 }
                 // Another call has taken the key over. If that is cancelled, it must not delete a lock that is held.
-                let taken = place.change(client, place.put(None, own.lease)).await?;
+                let taken = entry.change(client, entry.put(None, own.lease)).await?;
                 return if taken.succeeded { Ok(taken.header) } else { Err(Status::unknown(lost)) };
             };
             *is_waiting = true;
@@ -162,7 +163,7 @@ impl Drop for Waiter {
     }
 }
 
-impl Place {
+impl QueueEntry {
     fn is_unchanged(&self) -> Compare {
         Compare {
             key: self.key.clone(),

@@ -57,7 +57,7 @@ use self::pool::Pool;
 use self::readers::Readers;
 use crate::api::{Driver, Executor};
 use crate::config::{Budget, Config, cpu_limit};
-use crate::net::Room;
+use crate::net::MemoryBudget;
 use crate::store_loop::{DISK_THREADS, DiskSampler, Handle, Summary, now};
 use crate::transport::AddressBook;
 
@@ -75,7 +75,7 @@ pub struct Shared {
     handle: Handle,
     book: AddressBook,
     /// How long a request waits for a leader, for its outcome, or for memory.
-    patience: Duration,
+    timeout: Duration,
     election_timeout: Duration,
     streams: Driver<Streams>,
     counts: Arc<Mutex<Counts>>,
@@ -86,12 +86,12 @@ pub struct Shared {
     /// Watches have their own threads, so that long lists do not delay events.
     history: Pool,
     /// For unusually large responses: one can be made while others of half that size are sent.
-    large: Room,
+    large: MemoryBudget,
     largest_response: usize,
     /// For the requests in progress.
-    requests: Room,
+    requests: MemoryBudget,
     /// For the keys and values that the writes in progress may return.
-    results: Room,
+    results: MemoryBudget,
     largest_result: usize,
     /// Whether the node is about to close its port.
     is_leaving: AtomicBool,
@@ -106,7 +106,7 @@ impl Shared {
         Self {
             handle,
             book,
-            patience: config.etcd_patience(),
+            timeout: config.etcd_timeout(),
             election_timeout: config.election_timeout,
             streams: Driver::new(Streams::new(config.etcd_watches(budget))),
             counts: Arc::default(),
@@ -114,10 +114,10 @@ impl Shared {
             points: Pool::new(DISK_THREADS as u32),
             disk: Arc::new(DiskSampler::for_reads()),
             history: Pool::new(threads),
-            large: Room::new(largest_response + largest_response / 2),
+            large: MemoryBudget::new(largest_response + largest_response / 2),
             largest_response,
-            requests: Room::new(largest_response),
-            results: Room::new(budget.memory / 4),
+            requests: MemoryBudget::new(largest_response),
+            results: MemoryBudget::new(budget.memory / 4),
             largest_result: config.entry_bytes.0,
             is_leaving: AtomicBool::new(false),
         }

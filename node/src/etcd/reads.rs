@@ -61,7 +61,7 @@ impl Client {
                     Err(_) if self.requires_leader && own.node.handle.applied.etcd().is_stalled => {
                         return Err(errors::no_leader());
                     }
-                    Err(_) if begun.elapsed() < own.node.patience => self.check_leader()?,
+                    Err(_) if begun.elapsed() < own.node.timeout => self.check_leader()?,
                     Err(_) => return Err(errors::timed_out()),
                 }
             }
@@ -80,16 +80,16 @@ impl Client {
         read: impl Fn(usize) -> Result<T, Failure> + Send + Sync + 'static,
     ) -> Result<T, Status> {
         let (node, read) = (&self.etcd.0.node, Arc::new(read));
-        let with_room = |room| {
+        let with_memory = |memory| {
             let read = Arc::clone(&read);
-            move || read(room)
+            move || read(memory)
         };
         let mut reservation = None::<Arc<Unread>>;
         let result = loop {
             let result = match is_short {
-                false => node.spans.run(with_room(USUAL_BYTES)).await,
+                false => node.spans.run(with_memory(USUAL_BYTES)).await,
                 true if node.disk.is_cold() => {
-                    let (disk, get) = (Arc::clone(&node.disk), with_room(USUAL_BYTES));
+                    let (disk, get) = (Arc::clone(&node.disk), with_memory(USUAL_BYTES));
                     node.points.run(move || disk.get(get)).await
                 }
                 true => Some(node.disk.get(|| read(USUAL_BYTES))),
@@ -97,25 +97,25 @@ impl Client {
             match result {
                 Some(Ok(response)) => {
                     let size = response.encoded_len();
-                    if reservation.take().is_some() || self.answers.admits(size) {
+                    if reservation.take().is_some() || self.responses.admits(size) {
                         return Ok(response);
                     }
                     // Responses that waited would take the memory that is lacking.
                     drop(response);
-                    let reserved = reservation.insert(self.answers.reservation());
-                    self.await_memory(|| self.answers.reserve(reserved, 0, size)).await?;
+                    let reserved = reservation.insert(self.responses.reservation());
+                    self.await_memory(|| self.responses.reserve(reserved, 0, size)).await?;
                 }
                 Some(Err(Failure::Refused(Error::ResponseTooLarge { .. }))) => {
-                    let mut room = loop {
-                        match self.answers.take_apart(&node.large, node.largest_response) {
-                            Some(room) => break room,
+                    let mut memory = loop {
+                        match self.responses.take_apart(&node.large, node.largest_response) {
+                            Some(memory) => break memory,
                             None => sleep(RETRY).await,
                         }
                     };
-                    let result = node.spans.run(with_room(node.largest_response)).await;
+                    let result = node.spans.run(with_memory(node.largest_response)).await;
                     if let Some(Ok(response)) = &result {
-                        let used = room.split(response.encoded_len().min(room.num_permits()));
-                        self.large = used.map(|used| self.answers.apart(used));
+                        let used = memory.split(response.encoded_len().min(memory.num_permits()));
+                        self.large = used.map(|used| self.responses.apart(used));
                     }
                     break result;
                 }
@@ -133,17 +133,17 @@ impl Client {
 
     /// Waits until clients have read enough of their responses.
     pub(super) async fn await_memory(&self, has_room: impl Fn() -> bool) -> Result<(), Status> {
-        let room = async {
+        let memory = async {
             while !has_room() {
                 sleep(RETRY).await;
             }
         };
-        timeout(self.etcd.0.node.patience, room).await.map_err(|_| errors::too_many_requests())
+        timeout(self.etcd.0.node.timeout, memory).await.map_err(|_| errors::too_many_requests())
     }
 
     pub(super) async fn range(&mut self, asked: pb::RangeRequest) -> Result<pb::RangeResponse, Status> {
         let (range, begun) = (convert::range(&asked)?, Instant::now());
-        let _room = self.count_request(asked.encoded_len())?;
+        let _memory = self.count_request(asked.encoded_len())?;
         let reader = self.reader(asked.serializable, |check| check(rights::to_read(&range.keys))).await?;
         let header = self.header(reader.revisions().current);
         let (at, is_point) =
@@ -152,8 +152,8 @@ impl Client {
         let known = counts
             .as_ref()
             .and_then(|of| of.lock().unwrap_or_else(PoisonError::into_inner).take(&range.keys, at));
-        let read = move |room| {
-            let page = reader.range(&range, room, known)?;
+        let read = move |memory| {
+            let page = reader.range(&range, memory, known)?;
             if let Some(counts) = &counts {
                 counts.lock().unwrap_or_else(PoisonError::into_inner).note(&range, at, &page);
             }
@@ -174,7 +174,7 @@ impl Client {
         let reader = self.reader(is_serializable, |check| rights::of_txn(&txn, check)).await?;
         let (header, is_short) = (self.header(reader.revisions().current), has_only_points(&txn));
         let response =
-            self.read(is_short, move |room| reader.txn(&txn, room).map(convert::txn_response)).await?;
+            self.read(is_short, move |memory| reader.txn(&txn, memory).map(convert::txn_response)).await?;
         self.etcd.0.executor.note_etcd_read(begun);
         Ok(pb::TxnResponse { header, ..response })
     }
@@ -185,7 +185,7 @@ impl Client {
         asked: pb::RangeRequest,
     ) -> Result<BoxStream<'static, Result<pb::RangeResponse, Status>>, Status> {
         let mut range = convert::range(&asked)?;
-        let _room = self.count_request(asked.encoded_len())?;
+        let _memory = self.count_request(asked.encoded_len())?;
         if range.sort.is_descending.is_some() && !(Range { sort: range.sort, ..Range::default() }).is_plain()
         {
             return Err(Status::unimplemented("RangeStream does not support custom sort orders"));

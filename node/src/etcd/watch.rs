@@ -40,8 +40,8 @@ impl Machine for Streams {
     type Id = StreamId;
     type Read = HistoryRead;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<request::Response>) {
-        self.answered(now, token, reply);
+    fn answered(&mut self, now: Time, token: Token, response: request::Result<request::Response>) {
+        self.answered(now, token, response);
     }
 
     fn poll_reads(&mut self, now: Time) -> Vec<(Token, HistoryRead)> {
@@ -79,7 +79,7 @@ impl Etcd {
             |streams| node.observe(streams),
             |read, then| {
                 let etcd = self.clone();
-                tokio::spawn(async move { then.reply(etcd.read_history(read).await) });
+                tokio::spawn(async move { then.respond(etcd.read_history(read).await) });
             },
         );
         tokio::join!(follow, drive, self.detect_stalls());
@@ -87,10 +87,10 @@ impl Etcd {
 
     async fn read_history(&self, read: HistoryRead) -> request::Result<request::Response> {
         let node = &self.0.node;
-        let reader = timeout(node.patience, self.0.serializable.next()).await;
+        let reader = timeout(node.timeout, self.0.serializable.next()).await;
         let reader = reader.unwrap_or(Err(RequestError::NoLeader))?;
         match node.history.run(move || read.answer(&reader)).await.ok_or(RequestError::NoLeader)? {
-            Ok(reply) => Ok(reply),
+            Ok(response) => Ok(response),
             Err(RangeError::Refused(error)) => Err(error),
             Err(RangeError::Fatal(error)) => {
                 node.handle.fail(error.into());
@@ -144,7 +144,7 @@ impl Client {
             id,
             requests,
             checked_by: None,
-            reservation: self.answers.reservation(),
+            reservation: self.responses.reservation(),
             look,
             stop,
             has_ended: false,
@@ -213,9 +213,9 @@ impl WatchStream {
         }
         let told = loop {
             let had_room = self.read_requests(context)?;
-            let room = self.client.answers.room_on_stream().max(self.reservation.bytes());
+            let available = self.client.responses.available_on_stream().max(self.reservation.bytes());
             let (told, Demand { held, needed }) = self.node.streams.with(|state| {
-                let told = state.machine.poll_within(now().time, self.id, room);
+                let told = state.machine.poll_within(now().time, self.id, available);
                 if told.is_none() {
                     state.wake_later(self.id, context.waker());
                 }
@@ -225,12 +225,12 @@ impl WatchStream {
                 self.reservation.set(held);
                 break told;
             }
-            if needed <= room {
+            if needed <= available {
                 self.reservation.set(needed);
                 if had_room || !self.accepts_request() {
                     return Poll::Pending;
                 }
-            } else if !self.client.answers.reserve(&self.reservation, held, needed) {
+            } else if !self.client.responses.reserve(&self.reservation, held, needed) {
                 ready!(self.look.poll_tick(context));
             }
         };

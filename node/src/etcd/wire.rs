@@ -39,7 +39,7 @@ struct Envelope {
     asked: Option<Asked>,
 }
 
-/// An error, or the fields of the answer that the command has.
+/// An error, or the fields of the response that the command has.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Outcome {
     #[prost(int32, tag = "1")]

@@ -101,7 +101,7 @@ impl Guard {
         let summary = handle.summary();
         while summary.has_changed().is_ok() {
             let roster = summary.borrow().roster.clone();
-            // A leader that has removed itself still has to hand over, and forwarded writes need their answers.
+            // A leader that has removed itself still has to hand over, and forwarded writes need their responses.
             sleep(GRACE).await;
             self.update(|standing| standing.roster.advance(roster));
         }

@@ -1,4 +1,4 @@
-//! What a founding keeps in the data folder.
+//! What a restore or a recovery keeps in the data folder.
 //!
 //! ```text
 //!   founding/halted     the node runs no store
@@ -35,7 +35,7 @@ const NEW: &str = "new";
 const FORMER: &str = "former";
 const DISCARDED: &str = "discarded";
 
-/// The files of a founding in a data folder.
+/// The files of a restore or a recovery in a data folder.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     data: PathBuf,

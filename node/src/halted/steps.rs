@@ -1,4 +1,4 @@
-//! The steps of a founding on a halted node. They wait for the disk, and run one at a time.
+//! The steps of a restore or a recovery on a halted node. They wait for the disk, and run one at a time.
 
 use std::panic::resume_unwind;
 use std::sync::{Mutex, PoisonError};
@@ -27,9 +27,9 @@ use storage_rocks::log_store::DiskLogStore;
 pub(crate) enum Refusal {
     #[error("this node is starting again: repeat the call")]
     Restarting,
-    #[error("this node is halted for the founding of cluster {0}")]
+    #[error("this node is halted for a restore or a recovery, which creates cluster {0}")]
     OtherPlan(String),
-    #[error("this node has no plan: it was released, or the founding has not begun")]
+    #[error("this node has no plan: it was released, or the restore or recovery has not begun")]
     NoPlan,
     #[error("the plan does not fit this node: {0}")]
     Misfit(&'static str),
@@ -45,7 +45,7 @@ pub(crate) enum Refusal {
     Disk(#[from] recovery_disk::Error),
     #[error(transparent)]
     Fault(#[from] Fault),
-    #[error("a file of the founding cannot be used: {0}")]
+    #[error("a file of the restore or recovery cannot be used: {0}")]
     File(#[from] io::Error),
 }
 

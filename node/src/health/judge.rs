@@ -9,7 +9,7 @@ use store::store::SetBack;
 use crate::store_loop::Summary;
 
 /// How long a ready node stays ready without a leader, so that an election does not take it out of service.
-const PATIENCE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// Why a node takes no part although its disk is healthy, and what to do about it.
 pub const OVERRULED: &str = "a majority of the members replaced writes that this node knows to be committed. \
     This happens when their disks are reset to older snapshots. The data folder of this node may hold the only copy of \
@@ -115,13 +115,13 @@ impl Judge {
         let Some(member) = me.and_then(|me| configuration.members.get(&me)) else {
             return Readiness::not("not_a_member", "this node is not a member of the cluster");
         };
-        if summary.receiving_snapshot || silence.is_some_and(|silence| silence >= PATIENCE) {
+        if summary.receiving_snapshot || silence.is_some_and(|silence| silence >= GRACE_PERIOD) {
             self.caught_up = false;
         }
         if summary.receiving_snapshot {
             return Readiness::not("receiving_snapshot", "a snapshot is being fetched or installed");
         }
-        if let Some(silence) = silence.filter(|silence| !self.was_ready || *silence >= PATIENCE) {
+        if let Some(silence) = silence.filter(|silence| !self.was_ready || *silence >= GRACE_PERIOD) {
             return Readiness::not("no_leader", format!("no leader for {} s", silence.as_secs()));
         }
         let near = self.is_near(summary, now);
@@ -146,7 +146,7 @@ impl Judge {
         // After a start, a replica counts as behind until it hears from a leader. A range that finds none must not keep
         // all nodes from serving the others.
         self.ranges_leaderless = self.ranges_leaderless.or(Some(now)).filter(|_| ranges.leaderless > 0);
-        let awaits_leaders = self.ranges_leaderless.is_some_and(|since| now < since + PATIENCE);
+        let awaits_leaders = self.ranges_leaderless.is_some_and(|since| now < since + GRACE_PERIOD);
         match ranges.behind.saturating_sub(ranges.leaderless) {
             0 if !awaits_leaders => summary.caught_up,
             behind => (behind > ranges.replicas / 2).then_some(false),
@@ -269,7 +269,7 @@ mod tests {
         let leaderless = of_ten_ranges(1, 1);
         let mut starting = Judge::new(WINDOW);
         assert_eq!(starting.judge(&leaderless, begin).reason, "catching_up");
-        assert!(starting.judge(&leaderless, begin + PATIENCE).ready);
+        assert!(starting.judge(&leaderless, begin + GRACE_PERIOD).ready);
         let mut running = Judge::new(WINDOW);
         running.judge(&led, begin);
         assert!((0..30).all(|turn| running.judge(&leaderless, begin + WINDOW * turn).ready));

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 
 use crate::api::{RequestTimes, Watching};
 use crate::guard::Guard;
-use crate::net::{Occupancy, Rooms};
+use crate::net::{MemoryBudgets, Occupancy};
 use crate::store_loop::{Handle, now};
 use crate::transport::TransportCounters;
 use page::{Labels, Page};
@@ -59,7 +59,7 @@ pub struct Sources {
     /// The services of etcd's API.
     pub etcd: Arc<crate::etcd::Shared>,
     /// The memory for messages in transit.
-    pub rooms: Rooms,
+    pub budgets: MemoryBudgets,
     /// The connections of clients, and those of peers.
     pub ports: [Occupancy; 2],
     /// The certificates, and the counts of refusals.
@@ -125,7 +125,8 @@ impl Collector for Shown {
         page.gauges("build", "Version of the program", [(version, 1.0)])?;
         page.gauge("ready", "1 if this node is ready for traffic", f64::from(u8::from(self.ready)))?;
         process::write(&mut page)?;
-        if let Some(Sources { handle, transport, times, watching, etcd, rooms, ports, guard }) = &self.sources
+        if let Some(Sources { handle, transport, times, watching, etcd, budgets, ports, guard }) =
+            &self.sources
         {
             threads::write(&mut page, handle)?;
             let times = times.methods().map(|(method, times)| (vec![("method", method.to_owned())], times));
@@ -136,7 +137,7 @@ impl Collector for Shown {
             rocks::write(&mut page, handle.databases())?;
             traffic::write(&mut page, transport, handle.counters().envelopes_sent.get())?;
             traffic::write_connections(&mut page, ports)?;
-            traffic::write_rooms(&mut page, rooms)?;
+            traffic::write_budgets(&mut page, budgets)?;
             traffic::write_snapshots(&mut page, &handle.snapshots().borrow())?;
         }
         let Some(status) = &self.status else { return Ok(()) };

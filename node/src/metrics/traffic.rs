@@ -7,7 +7,7 @@ use store::snapshot_worker::{Counters, RangeStatus};
 
 use super::page::{Labels, Page};
 use super::replica::by_range;
-use crate::net::{Occupancy, Rooms};
+use crate::net::{MemoryBudgets, Occupancy};
 use crate::store_loop::SnapshotSummary;
 use crate::transport::TransportCounters;
 
@@ -78,22 +78,22 @@ pub(super) fn by_port([client, peer]: [f64; 2]) -> [(Labels, f64); 2] {
     [("client", client), ("peer", peer)].map(|(port, value)| (vec![("port", port.to_owned())], value))
 }
 
-pub(super) fn write_rooms(page: &mut Page<'_>, rooms: &Rooms) -> fmt::Result {
+pub(super) fn write_budgets(page: &mut Page<'_>, budgets: &MemoryBudgets) -> fmt::Result {
     let levels = [
         (
             "inbox_arriving_bytes",
             "Missing bytes of partially received requests",
-            rooms.request_memory.bytes(),
+            budgets.request_memory.bytes(),
         ),
         (
             "transport_forwarding_bytes",
             "Size of the requests waiting to be forwarded to the leader",
-            rooms.forwarding.taken(),
+            budgets.forwarding.taken(),
         ),
         (
             "unread_answer_bytes",
             "Size of the answers that clients have not read",
-            rooms.response_memory.bytes(),
+            budgets.response_memory.bytes(),
         ),
     ];
     levels.into_iter().try_for_each(|(name, help, value)| page.gauge(name, help, value as f64))

@@ -11,15 +11,15 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
-use super::Answers;
+use super::Responses;
 use super::authority::Authorities;
 use super::preface::FirstBytes;
 
-/// The maximum number of bytes that wait for the next flush: about ten small answers.
+/// The maximum number of bytes that wait for the next flush: about ten small responses.
 const HELD: usize = 4 << 10;
 /// A connection without any data for this long is dead, or was never used for gRPC: gRPC clients answer pings.
 const SILENCE: Duration = Duration::from_secs(60);
-/// The reason in the GOAWAY frame that disconnects a client which reads no answers.
+/// The reason in the GOAWAY frame that disconnects a client which reads no responses.
 const UNREAD: &str =
     "answers were not read while other clients needed the memory: read answers, or cancel the call";
 
@@ -33,9 +33,9 @@ fn go_away(reason: &str) -> Vec<u8> {
     [&head[..], &LAST_STREAM.to_be_bytes(), &ENHANCE_YOUR_CALM.to_be_bytes(), reason.as_bytes()].concat()
 }
 
-/// Combines the pieces of an answer into one write. If a socket supports vectored writes, HTTP/2 writes each answer
+/// Combines the pieces of a response into one write. If a socket supports vectored writes, HTTP/2 writes each response
 /// of a few hundred bytes by itself, and that system call costs more than the rest of a small read. This type claims
-/// not to support them, so HTTP/2 gathers several answers, and their pieces are combined here.
+/// not to support them, so HTTP/2 gathers several responses, and their pieces are combined here.
 #[derive(Debug)]
 pub struct Connection<S> {
     socket: S,
@@ -45,25 +45,25 @@ pub struct Connection<S> {
     look: Interval,
     /// Whether everything written so far ends with a complete frame.
     flushed: bool,
-    answers: Answers,
+    responses: Responses,
     /// Only on the port for etcd's clients.
     for_etcd: Option<(FirstBytes, Authorities)>,
     /// Released when the connection is dropped.
-    _place: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl<S> Connection<S> {
-    /// Wraps `socket`. `place` counts the connection, and `answers` its unread answers.
-    pub fn new(socket: S, place: OwnedSemaphorePermit, answers: Answers) -> Self {
-        Self::with_silence(socket, place, answers, SILENCE)
+    /// Wraps `socket`. `slot` counts the connection, and `responses` its unread responses.
+    pub fn new(socket: S, slot: OwnedSemaphorePermit, responses: Responses) -> Self {
+        Self::with_silence(socket, slot, responses, SILENCE)
     }
 
-    fn with_silence(socket: S, place: OwnedSemaphorePermit, answers: Answers, most: Duration) -> Self {
+    fn with_silence(socket: S, slot: OwnedSemaphorePermit, responses: Responses, most: Duration) -> Self {
         let mut look = interval_at(Instant::now() + most, most);
         // While this process is paused, nothing can be heard.
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let held = BytesMut::new();
-        Self { socket, held, heard: false, look, flushed: true, answers, for_etcd: None, _place: place }
+        Self { socket, held, heard: false, look, flushed: true, responses, for_etcd: None, _slot: slot }
     }
 
     /// Allows HTTP/1.1, whose clients are silent for as long as they wait for a response, and the authorities
@@ -75,7 +75,7 @@ impl<S> Connection<S> {
 }
 
 impl<S: AsyncWrite + Unpin> Connection<S> {
-    /// Fails a pending operation if the client is silent for too long, or leaves its answers unread.
+    /// Fails a pending operation if the client is silent for too long, or leaves its responses unread.
     fn unless_silent<T>(
         &mut self,
         context: &mut Context<'_>,
@@ -85,7 +85,7 @@ impl<S: AsyncWrite + Unpin> Connection<S> {
             return done;
         }
         let is_http1 = self.for_etcd.as_ref().is_some_and(|(first_bytes, _)| first_bytes.are_http1());
-        if self.answers.are_abandoned(context.waker()) {
+        if self.responses.are_abandoned(context.waker()) {
             if self.flushed && !is_http1 {
                 // If the socket does not accept it at once, the connection closes without an explanation.
                 let _ = Pin::new(&mut self.socket).poll_write(context, &go_away(UNREAD));
@@ -177,15 +177,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
 pub struct Remote {
     /// Its address.
     pub address: TcpConnectInfo,
-    /// The answers that it has not read yet.
-    pub answers: Answers,
+    /// The responses that it has not read yet.
+    pub responses: Responses,
 }
 
 impl Connection<tls::Stream> {
     /// Returns its client.
     #[must_use]
     pub fn remote(&self) -> Remote {
-        Remote { address: self.socket.socket().connect_info(), answers: self.answers.clone() }
+        Remote { address: self.socket.socket().connect_info(), responses: self.responses.clone() }
     }
 }
 
@@ -237,22 +237,22 @@ mod tests {
         }
     }
 
-    fn place() -> OwnedSemaphorePermit {
+    fn slot() -> OwnedSemaphorePermit {
         Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap()
     }
 
-    fn answers() -> Answers {
-        Answers::new(&Arc::new(ResponseMemory::new(1 << 20)))
+    fn responses() -> Responses {
+        Responses::new(&Arc::new(ResponseMemory::new(1 << 20)))
     }
 
     fn connection(takes: Vec<usize>) -> Connection<Socket> {
-        Connection::new(Socket { takes, writes: Vec::new() }, place(), answers())
+        Connection::new(Socket { takes, writes: Vec::new() }, slot(), responses())
     }
 
     #[tokio::test]
     async fn a_silent_connection_ends() {
         let (socket, mut client) = tokio::io::duplex(10);
-        let mut connection = Connection::with_silence(socket, place(), answers(), Duration::from_millis(10));
+        let mut connection = Connection::with_silence(socket, slot(), responses(), Duration::from_millis(10));
         client.write_all(&[1]).await.unwrap();
         assert_eq!(connection.read_u8().await.unwrap(), 1);
         let ended = connection.read_u8().await.unwrap_err();
@@ -268,7 +268,7 @@ mod tests {
         let after = async |sent: &[u8]| {
             // The bytes arrive one by one.
             let (socket, mut client) = tokio::io::duplex(1);
-            let mut connection = Connection::new(socket, place(), answers()).with_http1(true);
+            let mut connection = Connection::new(socket, slot(), responses()).with_http1(true);
             let mut received = vec![0; sent.len()];
             tokio::try_join!(client.write_all(sent), connection.read_exact(&mut received)).unwrap();
             assert_eq!(received, sent);
@@ -286,7 +286,7 @@ mod tests {
         let received = async |sent: &[u8]| {
             let socket = tokio::io::join(sent, tokio::io::sink());
             let mut data = Vec::new();
-            Connection::new(socket, place(), answers())
+            Connection::new(socket, slot(), responses())
                 .with_http1(true)
                 .read_to_end(&mut data)
                 .await
@@ -304,7 +304,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_may_end_within_the_preface() {
         let (socket, mut client) = tokio::io::duplex(PREFACE.len());
-        let mut connection = Connection::new(socket, place(), answers()).with_http1(true);
+        let mut connection = Connection::new(socket, slot(), responses()).with_http1(true);
         client.write_all(&PREFACE[..12]).await.unwrap();
         drop(client);
         assert_eq!(connection.read_u8().await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
@@ -314,9 +314,9 @@ mod tests {
     async fn a_client_that_reads_no_answers_is_disconnected_with_a_reason() {
         let (socket, mut client) = tokio::io::duplex(1 << 10);
         let memory = Arc::new(ResponseMemory::new(1 << 20));
-        let (answers, other) = (Answers::new(&memory), Answers::new(&memory));
-        let unread = answers.unread(1 << 20);
-        let mut connection = Connection::new(socket, place(), answers);
+        let (responses, other) = (Responses::new(&memory), Responses::new(&memory));
+        let unread = responses.unread(1 << 20);
+        let mut connection = Connection::new(socket, slot(), responses);
         // The client is alive: its gRPC library answers pings.
         let heard = async {
             while !other.has_room(1, true) {

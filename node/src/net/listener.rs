@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{Answers, Connection, LogThrottle, ResponseMemory};
+use super::{Connection, LogThrottle, ResponseMemory, Responses};
 use crate::guard::{Guard, Pass};
 use crate::process::Termination;
 
@@ -22,7 +22,7 @@ use crate::process::Termination;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The interval between TCP keep-alives.
 const PROBE: Duration = Duration::from_secs(15);
-/// The kernel takes no more answers for a client once this much is unsent. It would otherwise hold several MiB for each
+/// The kernel takes no more responses for a client once this much is unsent. It would otherwise hold several MiB for each
 /// client that does not read, and that counts towards the memory of a container.
 const UNSENT_BYTES: u32 = 64 << 10;
 /// The maximum number of accepted connections that wait for a server.
@@ -35,7 +35,7 @@ pub struct Listener {
     name: &'static str,
     address: SocketAddr,
     most: usize,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     response_memory: Arc<ResponseMemory>,
     guard: Guard,
     port: Port,
@@ -57,7 +57,7 @@ impl Listener {
                 name,
                 address,
                 most,
-                places: Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS))),
+                slots: Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS))),
                 response_memory,
                 guard: Guard::default(),
                 port: Port::Client,
@@ -71,9 +71,9 @@ impl Listener {
         })
     }
 
-    /// Counts the unread answers of all connections in `response_memory`.
+    /// Counts the unread responses of all connections in `response_memory`.
     #[must_use]
-    pub fn with_room(self, response_memory: &Arc<ResponseMemory>) -> Self {
+    pub fn with_response_memory(self, response_memory: &Arc<ResponseMemory>) -> Self {
         Self { response_memory: Arc::clone(response_memory), ..self }
     }
 
@@ -90,7 +90,7 @@ impl Listener {
     /// The same as for [`Listener::open`].
     pub fn open_for_etcd(&self, address: SocketAddr) -> Result<Self, Termination> {
         let opened = Self::open("etcd_listen", address, self.most)?.guarded(&self.guard, self.port);
-        Ok(Self { places: Arc::clone(&self.places), with_http1: true, ..opened })
+        Ok(Self { slots: Arc::clone(&self.slots), with_http1: true, ..opened })
     }
 
     /// Returns the address, with the port that the system chose if none was specified.
@@ -102,7 +102,7 @@ impl Listener {
     /// Returns a view of how many connections are open.
     #[must_use]
     pub fn occupancy(&self) -> Occupancy {
-        Occupancy { places: Arc::clone(&self.places), limit: self.most.min(Semaphore::MAX_PERMITS) }
+        Occupancy { slots: Arc::clone(&self.slots), limit: self.most.min(Semaphore::MAX_PERMITS) }
     }
 
     /// Registers the socket with the current runtime.
@@ -110,10 +110,10 @@ impl Listener {
     /// # Errors
     /// There is no current runtime.
     pub fn accept(self) -> io::Result<Accepting> {
-        let Self { socket, name, address, most, places, response_memory, .. } = self;
+        let Self { socket, name, address, most, slots, response_memory, .. } = self;
         let refused = LogThrottle::default();
         let socket = TcpListener::from_std(socket)?;
-        Ok(Accepting { socket, name, address, most, places, refused, response_memory })
+        Ok(Accepting { socket, name, address, most, slots, refused, response_memory })
     }
 
     /// Returns the connections as a stream for gRPC, on the current runtime.
@@ -152,19 +152,19 @@ impl Listener {
         let accepting = async move {
             let accepting = self.accept()?;
             for server in senders.iter().cycle() {
-                let (socket, place) = tokio::select! {
+                let (socket, slot) = tokio::select! {
                     accepted = accepting.next() => accepted,
                     () = server.closed() => break,
                 };
-                if server.send((socket.into_std()?, place)).await.is_err() {
+                if server.send((socket.into_std()?, slot)).await.is_err() {
                     break;
                 }
             }
             Ok(())
         };
         let servers = receivers.into_iter().map(|receiver| {
-            let accepted = ReceiverStream::new(receiver)
-                .map(|(socket, place)| Ok((TcpStream::from_std(socket)?, place)));
+            let accepted =
+                ReceiverStream::new(receiver).map(|(socket, slot)| Ok((TcpStream::from_std(socket)?, slot)));
             door.clone().secured(accepted)
         });
         (accepting, servers.collect())
@@ -174,13 +174,13 @@ impl Listener {
 /// How many connections a listener has, and may have.
 #[derive(Clone, Debug)]
 pub struct Occupancy {
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     pub(crate) limit: usize,
 }
 
 impl Occupancy {
     pub(crate) fn open(&self) -> usize {
-        self.limit - self.places.available_permits()
+        self.limit - self.slots.available_permits()
     }
 }
 
@@ -214,14 +214,14 @@ impl Door {
         let secured = accepted.map(move |accepted| {
             let door = self.clone();
             async move {
-                let (socket, place) = accepted?;
+                let (socket, slot) = accepted?;
                 if door.port == Port::Client {
                     SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES)?;
                 }
-                let answers = Answers::on_port(&door.response_memory, door.port);
+                let responses = Responses::on_port(&door.response_memory, door.port);
                 let accepted = door.guard.accept(door.port, door.with_http1, socket).await;
                 let (stream, pass) = accepted.inspect_err(|error| door.tell(error))?;
-                let connection = Connection::new(stream, place, answers).with_http1(door.with_http1);
+                let connection = Connection::new(stream, slot, responses).with_http1(door.with_http1);
                 io::Result::Ok(Accepted { connection, pass })
             }
         });
@@ -248,7 +248,7 @@ pub struct Accepting {
     name: &'static str,
     address: SocketAddr,
     most: usize,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     refused: LogThrottle,
     response_memory: Arc<ResponseMemory>,
 }
@@ -263,8 +263,8 @@ impl Accepting {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             };
-            match Arc::clone(&self.places).try_acquire_owned() {
-                Ok(place) if set_options(&socket).is_ok() => return (socket, place),
+            match Arc::clone(&self.slots).try_acquire_owned() {
+                Ok(slot) if set_options(&socket).is_ok() => return (socket, slot),
                 Ok(_) => {}
                 Err(_) => self.refuse(socket),
             }
@@ -286,7 +286,7 @@ impl Accepting {
 }
 
 fn set_options(socket: &TcpStream) -> io::Result<()> {
-    // Answers are small and must not wait for more to come.
+    // Responses are small and must not wait for more to come.
     socket.set_nodelay(true)?;
     // HTTP/1.1 has no pings that would find a client that has vanished.
     SockRef::from(socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE).with_interval(PROBE))
@@ -298,8 +298,8 @@ impl axum::serve::Listener for Accepting {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
-        let (socket, place) = self.next().await;
-        (Connection::new(socket, place, Answers::new(&self.response_memory)), self.address)
+        let (socket, slot) = self.next().await;
+        (Connection::new(socket, slot, Responses::new(&self.response_memory)), self.address)
     }
 
     fn local_addr(&self) -> io::Result<Self::Addr> {
@@ -363,10 +363,10 @@ mod tests {
         let _first = TcpStream::connect(address).await.unwrap();
         let served = incoming.next().await;
         let mut second = TcpStream::connect(address).await.unwrap();
-        let mut answer = [0];
+        let mut response = [0];
         let refused = tokio::select! {
             _ = incoming.next() => panic!("it should have been refused"),
-            refused = second.read(&mut answer) => refused,
+            refused = second.read(&mut response) => refused,
         };
         assert_eq!(refused.unwrap_or_default(), 0);
         drop(served);

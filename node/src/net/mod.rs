@@ -1,4 +1,4 @@
-//! Connections, and limits on the memory that requests and answers use in transit.
+//! Connections, and limits on the memory that requests and responses use in transit.
 
 mod authority;
 mod connection;
@@ -6,12 +6,12 @@ mod deadline;
 mod drain;
 mod listener;
 mod log_throttle;
+mod memory_budget;
+mod memory_budgets;
 mod open_files;
 mod preface;
 mod request_memory;
 mod responses;
-mod room;
-mod rooms;
 mod unpacked;
 
 pub use connection::{Connection, Remote};
@@ -19,13 +19,13 @@ pub(crate) use deadline::Deadline;
 pub(crate) use drain::stop_begins;
 pub use listener::{Accepted, Listener, Occupancy};
 pub(crate) use log_throttle::LogThrottle;
+pub use memory_budget::MemoryBudget;
+pub use memory_budgets::MemoryBudgets;
 pub(crate) use open_files::{ConnectionLimits, raise_open_files};
 pub use request_memory::RequestMemory;
-pub(crate) use request_memory::{Bounded, Place};
-pub use responses::{Answers, ResponseMemory};
+pub(crate) use request_memory::{Bounded, Reservation};
 pub(crate) use responses::{PREFIX, SHARE_BYTES, Streamed, Unread, counted, put_message, with_messages};
-pub use room::Room;
-pub use rooms::Rooms;
+pub use responses::{ResponseMemory, Responses};
 pub(crate) use unpacked::{parts_of, parts_of_etcd};
 
 /// What a client may send on a stream before the node reads it, in bytes.

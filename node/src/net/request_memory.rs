@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Sleep, sleep, timeout};
 use tonic::Status;
 
-use super::Room;
+use super::MemoryBudget;
 use super::unpacked::{Shape, Unpacked};
 use crate::errors;
 
@@ -45,7 +45,7 @@ const CLIENT_STREAMS: [&str; 7] = [
 #[derive(Clone, Debug)]
 pub struct RequestMemory {
     /// `None` if messages never wait for room.
-    room: Option<Room>,
+    budget: Option<MemoryBudget>,
     longest: Duration,
     /// The maximum size of a message, and also of the additional memory that it takes when decoded.
     most: usize,
@@ -59,13 +59,18 @@ impl RequestMemory {
     /// `most`.
     #[must_use]
     pub fn new(bytes: usize, most: usize) -> Self {
-        Self { room: Some(Room::new(bytes)), longest: LONGEST, most, too_large: errors::message_too_large }
+        Self {
+            budget: Some(MemoryBudget::new(bytes)),
+            longest: LONGEST,
+            most,
+            too_large: errors::message_too_large,
+        }
     }
 
     /// Creates a limit for peers. Their messages never wait, but are refused if they exceed `most`.
     #[must_use]
     pub fn of_peers(most: usize) -> Self {
-        Self { room: None, longest: LONGEST, most, too_large: errors::message_too_large }
+        Self { budget: None, longest: LONGEST, most, too_large: errors::message_too_large }
     }
 
     /// Returns the same memory, for a port with its own limit on messages, and its own error.
@@ -76,18 +81,18 @@ impl RequestMemory {
     /// Returns the number of bytes that are still missing.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.room.as_ref().map_or(0, Room::taken)
+        self.budget.as_ref().map_or(0, MemoryBudget::taken)
     }
 
     /// Wraps the body of a call of the method at `path`, and reads it only while there is room for its messages.
     pub(crate) fn bounded<B>(&self, body: B, path: &str) -> Bounded<B> {
         let (messages, is_stream) = (Messages::new(Shape::of(path)), CLIENT_STREAMS.contains(&path));
-        let is_public = self.room.is_none() && Audience::of(path) == Some(Audience::Everybody);
+        let is_public = self.budget.is_none() && Audience::of(path) == Some(Audience::Everybody);
         let most = if is_public { self.most.min(PUBLIC_BYTES) } else { self.most };
         let request_memory = Self { most, ..self.clone() };
         // A restore may take any time on the port for peers.
-        let must_end = !is_stream && (self.room.is_some() || is_public);
-        Bounded { body, request_memory, messages, is_stream, must_end, place: None, deadline: None }
+        let must_end = !is_stream && (self.budget.is_some() || is_public);
+        Bounded { body, request_memory, messages, is_stream, must_end, reservation: None, deadline: None }
     }
 
     /// Returns how long a message may take to arrive.
@@ -96,34 +101,37 @@ impl RequestMemory {
     }
 
     #[cfg(test)]
-    pub(crate) fn impatient(self) -> Self {
+    pub(crate) fn with_short_timeout(self) -> Self {
         Self { longest: Duration::from_millis(10), ..self }
     }
 
     /// Requests room for `bytes`.
-    pub(crate) fn place(&self, bytes: u32) -> Option<Place> {
-        let room = self.room.clone()?;
-        let bytes = bytes.min(room.most() / 4);
+    pub(crate) fn reservation(&self, bytes: u32) -> Option<Reservation> {
+        let budget = self.budget.clone()?;
+        let bytes = bytes.min(budget.most() / 4);
         let (grant, granted) = oneshot::channel();
         let hold = async move {
-            let _taken = room.take(bytes).await;
+            let _taken = budget.take(bytes).await;
             // If the receiver is gone, this task is about to be aborted.
             let _ = grant.send(());
             pending::<()>().await;
         };
-        Some(Place { granted: Some(granted), held: tokio::spawn(timeout(self.longest, hold).map(drop)) })
+        Some(Reservation {
+            granted: Some(granted),
+            held: tokio::spawn(timeout(self.longest, hold).map(drop)),
+        })
     }
 }
 
 /// The room of one message. It is released when this is dropped, or when the message is late. A task does that,
 /// because a stream is not polled while its client does not read.
-pub(crate) struct Place {
+pub(crate) struct Reservation {
     /// `None` once the room is granted.
     granted: Option<oneshot::Receiver<()>>,
     held: JoinHandle<()>,
 }
 
-impl Place {
+impl Reservation {
     /// Returns the error for a message that is late.
     pub(crate) fn late() -> Status {
         Status::deadline_exceeded(
@@ -143,7 +151,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.held.abort();
     }
@@ -204,7 +212,7 @@ pub(crate) struct Bounded<B> {
     /// Whether the request has a limited time to end.
     must_end: bool,
     /// The room of a message that did not arrive at once.
-    place: Option<Place>,
+    reservation: Option<Reservation>,
     /// When the request of a method that takes one message must have ended. Most arrive at once, and need no timer.
     deadline: Option<Pin<Box<Sleep>>>,
 }
@@ -232,9 +240,9 @@ impl<B> Bounded<B> {
         }
         // The only message of a call keeps its room, because it is not executed before the request has ended.
         if self.messages.left == 0 && self.is_stream {
-            self.place = None;
+            self.reservation = None;
         } else if self.messages.left > 0 && self.messages.begun > earlier {
-            self.place = self.request_memory.place(self.messages.left);
+            self.reservation = self.request_memory.reservation(self.messages.left);
         }
         let unpacked = self.messages.unpacked.as_ref().map_or(0, |unpacked| unpacked.bytes());
         if unpacked > most { Err(errors::too_many_parts(unpacked, most)) } else { Ok(()) }
@@ -249,14 +257,14 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for Bounded<B> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        if let Some(place) = &mut self.place
-            && !ready!(place.poll(context))
+        if let Some(reservation) = &mut self.reservation
+            && !ready!(reservation.poll(context))
         {
-            self.place = None;
-            return Poll::Ready(Some(Err(Place::late())));
+            self.reservation = None;
+            return Poll::Ready(Some(Err(Reservation::late())));
         }
         let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) else {
-            return self.poll_deadline(context).map(|()| Some(Err(Place::late())));
+            return self.poll_deadline(context).map(|()| Some(Err(Reservation::late())));
         };
         if let Some(Ok(frame)) = &frame
             && let Some(data) = frame.data_ref()
@@ -343,7 +351,7 @@ mod tests {
         next(&mut body).await.unwrap();
         assert_eq!(request_memory.bytes(), 150 - (64 - 25));
         next(&mut body).await.unwrap();
-        assert!(timeout(LONGEST, request_memory.room.unwrap().take(1_000)).await.is_ok());
+        assert!(timeout(LONGEST, request_memory.budget.unwrap().take(1_000)).await.is_ok());
     }
 
     #[test]
@@ -359,7 +367,7 @@ mod tests {
     async fn a_request_that_never_ends_is_refused_wherever_it_stops() {
         // The size of the parts, and how many arrive: nothing, a part of the prefix or the message, or all of it.
         let stops = [(100, 0), (2, 1), (100, 1), (100, 2), (1_000, 1)];
-        let request_memory = RequestMemory::new(1_000, usize::MAX).impatient();
+        let request_memory = RequestMemory::new(1_000, usize::MAX).with_short_timeout();
         for (size, count) in stops {
             let mut body =
                 bounded(&request_memory, Parts(parts(&[150], size).0.into_iter().take(count).collect()));
@@ -384,7 +392,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_stranger_on_the_port_for_peers_has_to_end_its_request() {
-        let peers = RequestMemory::of_peers(usize::MAX).impatient();
+        let peers = RequestMemory::of_peers(usize::MAX).with_short_timeout();
         let mut body = peers.bounded(parts(&[10], 100), "/kvcluster.v1.Cluster/GetCluster");
         next(&mut body).await.unwrap();
         let late = timeout(LONGEST, next(&mut body)).await.expect("it waits for ever");
@@ -394,7 +402,9 @@ mod tests {
     #[tokio::test]
     async fn streams_and_peers_may_be_silent() {
         let (clients, peers) = (RequestMemory::new(1_000, usize::MAX), RequestMemory::of_peers(usize::MAX));
-        for (port, path) in [(clients.impatient(), "/kvcluster.v1.Kv/Batch"), (peers.impatient(), WRITE)] {
+        for (port, path) in
+            [(clients.with_short_timeout(), "/kvcluster.v1.Kv/Batch"), (peers.with_short_timeout(), WRITE)]
+        {
             let mut body = port.bounded(parts(&[10], 100), path);
             next(&mut body).await.unwrap();
             assert!(timeout(3 * port.longest, next(&mut body)).await.is_err());
@@ -440,7 +450,7 @@ mod tests {
     #[tokio::test]
     async fn stalled_messages_release_their_room() {
         let patient = RequestMemory::new(400, usize::MAX);
-        let stalled = large(&patient.clone().impatient()).await;
+        let stalled = large(&patient.clone().with_short_timeout()).await;
         // Nothing polls them in the meantime.
         let mut last = bounded(&patient, parts(&[200], 100));
         next(&mut last).await.unwrap();

@@ -20,12 +20,12 @@ const AGAIN: Duration = Duration::from_millis(100);
 const MAX_NAME: u64 = 512;
 
 /// Creates a data folder if necessary, and locks it until the returned file is dropped or the process exits. Waits at
-/// most `patience` for another process: if a pod is deleted by force, its successor starts while it is still
+/// most `time_limit` for another process: if a pod is deleted by force, its successor starts while it is still
 /// stopping.
 ///
 /// # Errors
 /// The folder cannot be used, or another process still has the lock.
-pub(crate) async fn lock(data_dir: &Path, patience: Duration) -> Result<File, Termination> {
+pub(crate) async fn lock(data_dir: &Path, time_limit: Duration) -> Result<File, Termination> {
     let refused = |what: String| {
         Termination::new(ExitCode::Configuration, format!("data_dir is {}: {what}", data_dir.display()), None)
     };
@@ -42,7 +42,7 @@ pub(crate) async fn lock(data_dir: &Path, patience: Duration) -> Result<File, Te
     if !try_lock(&file).map_err(unusable)? {
         let holder = holder(&mut file);
         tracing::warn!(
-            data = %data_dir.display(), holder, lock_timeout = ?patience,
+            data = %data_dir.display(), holder, lock_timeout = ?time_limit,
             "another process uses the data folder: waiting until it exits"
         );
         let locked = async {
@@ -53,7 +53,7 @@ pub(crate) async fn lock(data_dir: &Path, patience: Duration) -> Result<File, Te
                 }
             }
         };
-        match timeout(patience, locked).await {
+        match timeout(time_limit, locked).await {
             Ok(locked) => locked.map_err(unusable)?,
             Err(_) => {
                 let what = format!("another process uses it ({holder}); stop it, or choose another folder");

@@ -24,7 +24,7 @@ use crate::net::{Accepted, stop_begins};
 /// How many calls a client may have cancelled before the node has looked at them. Beyond that, HTTP/2 takes it for an
 /// attack and closes the connection. Calls that time out while the node is paused pile up like this.
 const CANCELLED_CALLS: usize = 4_096;
-/// The time between pings, and for their answers. It limits how long a client or peer that vanished holds its streams.
+/// The time between pings, and for their responses. It limits how long a client or peer that vanished holds its streams.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// Limits the headers of a request in HTTP/1.1, and what a connection buffers of a response. Nothing counts that buffer.
 const HTTP1_BUFFER_BYTES: usize = 32 << 10;
@@ -59,7 +59,7 @@ pub(super) async fn serve(
     let serve = |Accepted { connection, pass }| {
         let (pass, remote) = (Arc::new(pass), Some(connection.remote()));
         let front = Front { services: services.clone(), pass: Arc::clone(&pass), remote };
-        serve_one(server.clone(), connection, pass, drained.clone(), move |request| front.answer(request))
+        serve_one(server.clone(), connection, pass, drained.clone(), move |request| front.respond(request))
     };
     run_all(connections.map(serve), drained.clone()).await;
 }
@@ -93,9 +93,9 @@ pub(super) async fn serve_one<A: Future<Output = Result<Response<Body>, Infallib
     connection: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     pass: Arc<Pass>,
     drained: watch::Receiver<bool>,
-    answer: impl Fn(Request<Body>) -> A,
+    response: impl Fn(Request<Body>) -> A,
 ) {
-    let service = service_fn(move |request: Request<Incoming>| answer(request.map(Body::new)));
+    let service = service_fn(move |request: Request<Incoming>| response(request.map(Body::new)));
     let mut serving = pin!(server.serve_connection(TokioIo::new(connection), service));
     // Errors are not logged: any caller can cause them, and most just mean that it has gone.
     let has_lapsed = tokio::select! {
@@ -119,14 +119,14 @@ mod tests {
     use tokio::sync::Semaphore;
 
     use super::*;
-    use crate::net::{Answers, Connection, ResponseMemory};
+    use crate::net::{Connection, ResponseMemory, Responses};
 
-    /// Sends `request` in pieces of `size` bytes to a port that serves both protocols. Returns how its answer starts.
-    async fn answer_to(request: &'static [u8], size: usize) -> [u8; 12] {
+    /// Sends `request` in pieces of `size` bytes to a port that serves both protocols. Returns how its response starts.
+    async fn response_to(request: &'static [u8], size: usize) -> [u8; 12] {
         let (socket, client) = tokio::io::duplex(size);
-        let place = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
-        let answers = Answers::new(&Arc::new(ResponseMemory::new(1 << 20)));
-        let connection = TokioIo::new(Connection::new(socket, place, answers).with_http1(true));
+        let slot = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
+        let responses = Responses::new(&Arc::new(ResponseMemory::new(1 << 20)));
+        let connection = TokioIo::new(Connection::new(socket, slot, responses).with_http1(true));
         let service = service_fn(async |_| Ok::<_, Infallible>(Response::new(Body::empty())));
         tokio::spawn(server().serve_connection(connection, service).into_owned());
         let (mut reader, mut writer) = tokio::io::split(client);
@@ -140,11 +140,11 @@ mod tests {
     async fn both_protocols_are_served_however_their_first_bytes_are_split() {
         const SETTINGS: u8 = 4;
         for size in 1..=32 {
-            let answer = answer_to(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", size).await;
-            assert_eq!(answer[3], SETTINGS, "pieces of {size}: {}", answer.escape_ascii());
+            let response = response_to(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", size).await;
+            assert_eq!(response[3], SETTINGS, "pieces of {size}: {}", response.escape_ascii());
             // Both start like HTTP/2's preface, and one is shorter.
             for request in [&b"PUT / HTTP/1.1\r\n\r\n"[..], b"POST /v3/kv/range HTTP/1.1\r\n\r\n"] {
-                assert_eq!(&answer_to(request, size).await, b"HTTP/1.1 200", "pieces of {size}");
+                assert_eq!(&response_to(request, size).await, b"HTTP/1.1 200", "pieces of {size}");
             }
         }
     }

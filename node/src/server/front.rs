@@ -28,9 +28,9 @@ use crate::net::{Bounded, Deadline, Remote, RequestMemory, counted, with_message
 /// The interval between checks whether the rules of access are known.
 const LOOK: Duration = Duration::from_millis(20);
 
-type Answer = BoxFuture<Response<Body>, Infallible>;
-/// An answer whose frames count as unread until they are sent.
-type CountedAnswer = MapOk<Answer, fn(Response<Body>) -> Response<Body>>;
+type ResponseFuture = BoxFuture<Response<Body>, Infallible>;
+/// A response whose frames count as unread until they are sent.
+type CountedResponseFuture = MapOk<ResponseFuture, fn(Response<Body>) -> Response<Body>>;
 
 /// The services on one port.
 #[derive(Clone)]
@@ -57,24 +57,24 @@ pub struct Front {
 }
 
 impl Front {
-    pub fn answer(&self, request: Request<Body>) -> CountedAnswer {
-        self.remote.iter().for_each(|remote| remote.answers.note_call());
-        self.answer_uncounted(request).map_ok(|response| counted(with_messages(response)))
+    pub fn respond(&self, request: Request<Body>) -> CountedResponseFuture {
+        self.remote.iter().for_each(|remote| remote.responses.note_call());
+        self.respond_uncounted(request).map_ok(|response| counted(with_messages(response)))
     }
 
-    fn answer_uncounted(&self, mut request: Request<Body>) -> Answer {
+    fn respond_uncounted(&self, mut request: Request<Body>) -> ResponseFuture {
         if let Some((.., gateway)) = &self.services.etcd
             && etcd::is_for_gateway(&request)
         {
             self.name_remote(&mut request);
             let (front, memory) = (self.clone(), self.services.request_memory.clone());
-            let call = service_fn(move |request| front.answer_uncounted(request).map_ok(with_messages));
-            return Box::pin(gateway.clone().answer_http(request, BoxService::new(call), memory));
+            let call = service_fn(move |request| front.respond_uncounted(request).map_ok(with_messages));
+            return Box::pin(gateway.clone().respond_to_http(request, BoxService::new(call), memory));
         }
-        let (answer, deadline, late): (_, _, fn() -> Status) =
-            if let Some((_, patience, _)) = self.services.etcd {
+        let (response, deadline, late): (_, _, fn() -> Status) =
+            if let Some((_, timeout, _)) = self.services.etcd {
                 let deadline = Deadline::exactly(request.headers());
-                (self.dispatch_etcd(request, patience), deadline, etcd::errors::late)
+                (self.dispatch_etcd(request, timeout), deadline, etcd::errors::late)
             } else {
                 let deadline = Deadline::of(request.headers());
                 let late: fn() -> Status = match is_administrative_change(request.uri().path()) {
@@ -83,14 +83,14 @@ impl Front {
                 };
                 (self.dispatch(request, deadline), deadline, late)
             };
-        match (answer, deadline) {
-            (Ok(answer), Some(deadline)) => Box::pin(before(deadline, late, answer)),
-            (Ok(answer), None) => answer,
+        match (response, deadline) {
+            (Ok(response), Some(deadline)) => Box::pin(before(deadline, late, response)),
+            (Ok(response), None) => response,
             (Err(refused), _) => Box::pin(ready(Ok(refused.into_http()))),
         }
     }
 
-    fn dispatch(&self, request: Request<Body>, deadline: Option<Deadline>) -> Result<Answer, Status> {
+    fn dispatch(&self, request: Request<Body>, deadline: Option<Deadline>) -> Result<ResponseFuture, Status> {
         let path = request.uri().path();
         let audience =
             Audience::of(path).ok_or_else(|| Status::unimplemented("this version has no such method"))?;
@@ -102,8 +102,8 @@ impl Front {
         let request = self.bounded(request);
         Ok(match method {
             KvMethod::Unary(method) => {
-                let answer = kv.unary(method, (call, deadline, self.remote.as_ref()), request)?;
-                Box::pin(answer.map(|answer| Ok(answer.unwrap_or_else(Status::into_http))))
+                let response = kv.unary(method, (call, deadline, self.remote.as_ref()), request)?;
+                Box::pin(response.map(|response| Ok(response.unwrap_or_else(Status::into_http))))
             }
             KvMethod::Batch => Box::pin(kv.batch(self.extended(call, request)).map(Ok)),
             KvMethod::Watch => Box::pin(kv.watch(self.extended(call, request)).map(Ok)),
@@ -111,21 +111,21 @@ impl Front {
     }
 
     /// The same with the credentials and errors of etcd. Its clients do not repeat writes, so a node that has just
-    /// started holds their calls for up to `patience`, until it knows what they may do.
-    fn dispatch_etcd(&self, mut request: Request<Body>, patience: Duration) -> Result<Answer, Status> {
+    /// started holds their calls for up to `timeout`, until it knows what they may do.
+    fn dispatch_etcd(&self, mut request: Request<Body>, timeout: Duration) -> Result<ResponseFuture, Status> {
         name_bearer(request.headers_mut());
         let path = request.uri().path();
         let audience = Audience::of(path).filter(|_| !path.starts_with("/kvcluster."));
         let audience = audience.ok_or_else(|| etcd::errors::unimplemented(path))?;
         match Call::admit(&self.pass, path, audience, request.headers()) {
-            Err(Refusal::RulesUnknown) if !patience.is_zero() => {
-                let (front, deadline) = (self.clone(), Instant::now() + patience);
+            Err(Refusal::RulesUnknown) if !timeout.is_zero() => {
+                let (front, deadline) = (self.clone(), Instant::now() + timeout);
                 Ok(Box::pin(async move {
                     while !front.pass.knows_rules() && Instant::now() < deadline {
                         sleep(LOOK).await;
                     }
                     match front.dispatch_etcd(request, Duration::ZERO) {
-                        Ok(answer) => answer.await,
+                        Ok(response) => response.await,
                         Err(refused) => Ok(refused.into_http()),
                     }
                 }))
@@ -134,7 +134,7 @@ impl Front {
         }
     }
 
-    fn route(&self, call: Call, request: Request<Body>) -> Answer {
+    fn route(&self, call: Call, request: Request<Body>) -> ResponseFuture {
         let mut request = self.extended(call, self.bounded(request));
         match &self.services.etcd {
             Some((kv, ..)) if request.uri().path().starts_with("/etcdserverpb.KV/") => {
@@ -203,7 +203,7 @@ fn is_administrative_change(path: &str) -> bool {
 async fn before(
     Deadline(deadline): Deadline,
     late: fn() -> Status,
-    answer: Answer,
+    response: ResponseFuture,
 ) -> Result<Response<Body>, Infallible> {
-    timeout_at(deadline, answer).await.unwrap_or_else(|_| Ok(late().into_http()))
+    timeout_at(deadline, response).await.unwrap_or_else(|_| Ok(late().into_http()))
 }

@@ -7,7 +7,7 @@ use store::replica::{ExitCode, Settings};
 use tokio::sync::watch;
 
 use super::services;
-use crate::admin::{FoundingService, IdleAdmin, Stage, status};
+use crate::admin::{IdleAdmin, RecoveryService, Stage, status};
 use crate::halted::{Files, Halted};
 use crate::health::Readiness;
 use crate::net::Listener;
@@ -75,5 +75,5 @@ pub(super) fn halted(
     let (founds, shown) = watch::channel(node.founds().to_owned());
     let admin = IdleAdmin { status, refusal: HALTED.to_owned(), founds: shown, guard: book.guard().clone() };
     let stage = Stage::Halted { node: Arc::new(Mutex::new(node)), identity, founds };
-    Ok(services::idle(peer, admin, Some(FoundingService { stage, files, book, restart })))
+    Ok(services::idle(peer, admin, Some(RecoveryService { stage, files, book, restart })))
 }

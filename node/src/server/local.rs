@@ -42,8 +42,8 @@ pub(super) async fn serve(
     let serve = |connection| {
         let (pass, book) = (Arc::new(Pass::local(book.guard())), book.clone());
         let front = Front { services: services.clone(), pass: Arc::clone(&pass), remote: None };
-        let answer = move |request| dispatch(front.clone(), book.clone(), request);
-        serve_one(server.clone(), connection, pass, drained.clone(), answer)
+        let response = move |request| dispatch(front.clone(), book.clone(), request);
+        serve_one(server.clone(), connection, pass, drained.clone(), response)
     };
     run_all(connections.filter_map(Result::ok).map(serve), drained.clone()).await;
     Ok(())
@@ -68,7 +68,7 @@ async fn dispatch(
     let is_here = [LOCAL_ADDRESS, &book.mine().peer, &book.mine().client].contains(&address);
     // Requests on keys find the leader by themselves.
     if is_here || Audience::of(request.uri().path()) == Some(Audience::Clients) {
-        return front.answer(request).await;
+        return front.respond(request).await;
     }
     // The other node takes an administrative call only from a member that shows its certificate.
     let is_certified = book.guard().gate().standing.is_certified;
@@ -77,6 +77,6 @@ async fn dispatch(
     let peer = book.peer_of_client(address).filter(|_| is_certified);
     let address = peer.unwrap_or_else(|| address.to_owned());
     request.headers_mut().insert(RELAYED, HeaderValue::from_static("local"));
-    let answer = async { connect_to(&address, &book, encrypt).await?.oneshot(request).await }.await;
-    Ok(answer.unwrap_or_else(|error| Status::unavailable(with_causes(&error)).into_http()))
+    let response = async { connect_to(&address, &book, encrypt).await?.oneshot(request).await }.await;
+    Ok(response.unwrap_or_else(|error| Status::unavailable(with_causes(&error)).into_http()))
 }

@@ -16,7 +16,7 @@ use super::http::{self, Shown};
 use super::idle;
 use super::services::{self, Serving};
 use crate::admin::{
-    FoundingService, RangesService, SecurityService, Stage, look_for_removal, look_for_successor,
+    RangesService, RecoveryService, SecurityService, Stage, look_for_removal, look_for_successor,
 };
 use crate::api::{RequestTimes, Watching};
 use crate::config::{Budget, Config, memory_limit};
@@ -24,7 +24,7 @@ use crate::guard::Guard;
 use crate::halted::Files;
 use crate::health::{Readiness, observe};
 use crate::metrics::{Scrape, Sources};
-use crate::net::{ConnectionLimits, Listener, Rooms, raise_open_files};
+use crate::net::{ConnectionLimits, Listener, MemoryBudgets, raise_open_files};
 use crate::process::{DamageMark, Restart, RuntimeThread, Termination, limit_huge_pages, lock};
 use crate::store_loop::{self, Handle, InboxLimits, Offline, Parts, Running};
 use crate::transport::{AddressBook, Mine, PeerAddresses, Senders, TransportCounters, introduce};
@@ -179,7 +179,7 @@ impl Node {
             settings: config.store(budget, reserve),
             snapshot_worker: config.snapshot_worker(budget, reserve),
             threads: config.store_threads,
-            // A quarter each for requests, for envelopes, for unread answers, and for partially received requests.
+            // A quarter each for requests, for envelopes, for unread responses, and for partially received requests.
             inbox: InboxLimits {
                 foreground_bytes: budget.inboxes / 4,
                 system_bytes: budget.inboxes / 4,
@@ -190,8 +190,8 @@ impl Node {
         };
         let mark = DamageMark::of(&config.data_dir);
         let (handle, running) = store_loop::start(parts).map_err(|fault| mark.end(&fault))?;
-        let (requests, replies) = handle.requests();
-        peers.runtime().spawn(replies);
+        let (requests, responses) = handle.requests();
+        peers.runtime().spawn(responses);
         book.guard().follow(&handle, requests.clone(), peers.runtime());
         let ranges = RangesService { handle: handle.clone(), requests: requests.clone(), book: book.clone() };
         let security = SecurityService { requests, book: book.clone() };
@@ -199,7 +199,7 @@ impl Node {
         mark.remember(handle.summary().borrow().identity.disk);
         start_fetching(handle.clone());
         peers.runtime().spawn(introduce(handle.clone(), book.clone(), Arc::clone(&transport)));
-        let (times, rooms) = (Arc::<RequestTimes>::default(), Rooms::of(config, budget));
+        let (times, budgets) = (Arc::<RequestTimes>::default(), MemoryBudgets::of(config, budget));
         let watching = Watching::new(config.watches(budget));
         let etcd = Arc::new(crate::etcd::Shared::new(config, budget, handle.clone(), book.clone()));
         scrape.set(Sources {
@@ -208,7 +208,7 @@ impl Node {
             handle: handle.clone(),
             transport: Arc::clone(&transport),
             times: Arc::clone(&times),
-            rooms: rooms.clone(),
+            budgets: budgets.clone(),
             ports: [listeners.0.occupancy(), listeners.1.occupancy()],
             guard: book.guard().clone(),
         });
@@ -217,14 +217,14 @@ impl Node {
         let looks = look_for_removal(handle.clone(), book.clone(), election_timeout);
         peers.runtime().spawn(looks);
         peers.runtime().spawn(obey_successor(handle.clone(), book.clone(), mark, (*restart).clone()));
-        let founding = FoundingService {
+        let recovery = RecoveryService {
             stage: Stage::Running(handle.clone()),
             files: Files::of(&config.data_dir),
             book: book.clone(),
             restart: (*restart).clone(),
         };
         let parts = services::Parts {
-            founding,
+            recovery,
             watching,
             etcd,
             handle: handle.clone(),
@@ -234,7 +234,7 @@ impl Node {
             readiness: readiness.subscribe(),
             transport,
             times,
-            rooms,
+            budgets,
         };
         let serving = services::serve(config, listeners, runtimes, parts);
         Ok(State::Running { handle, running, serving, book })
@@ -379,6 +379,6 @@ fn mine(config: &Config, addresses: Addresses) -> Mine {
 fn address_book(config: &Config, addresses: Addresses) -> AddressBook {
     let mine = mine(config, addresses);
     let (known, template) = (config.peer_addresses.clone(), config.peer_address_template.clone());
-    let configured = PeerAddresses { known, template, patience: MOVED_AFTER };
+    let configured = PeerAddresses { known, template, timeout: MOVED_AFTER };
     AddressBook::kept_in(config.data_dir.join("addresses.json"), mine, configured)
 }

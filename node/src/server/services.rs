@@ -29,14 +29,14 @@ use super::connections::{self, Server};
 use super::front::Services;
 use super::local;
 use crate::admin::{
-    AdminService, Beginning, BookmarksService, EtcdDataService, FoundingService, IdleAdmin, RangesService,
+    AdminService, Beginning, BookmarksService, EtcdDataService, IdleAdmin, RangesService, RecoveryService,
     SecurityService,
 };
 use crate::api::{ApiSettings, ClusterService, Executor, ForwardService, KvService, RequestTimes, Watching};
 use crate::config::{Config, PEER_MESSAGE_BYTES};
 use crate::etcd::{self, Etcd};
 use crate::health::Readiness;
-use crate::net::{Accepted, CLIENT_WINDOW, Listener, RequestMemory, Rooms, stop_begins};
+use crate::net::{Accepted, CLIENT_WINDOW, Listener, MemoryBudgets, RequestMemory, stop_begins};
 use crate::process::RuntimeThread;
 use crate::store_loop::Handle;
 use crate::transport::{AddressBook, Forwarder, RaftService, SnapshotService, TransportCounters};
@@ -54,8 +54,8 @@ const PEER_STREAMS: u32 = 1_024;
 /// The maximum size of an HTTP/2 frame between peers. Each frame costs the sender a system call.
 const PEER_FRAME: u32 = 256 << 10;
 
-/// The limit for the plan of a founding, and for the rows of one call.
-const FOUNDING_MESSAGE_BYTES: usize = 64 << 20;
+/// The limit for the plan of a restore or a recovery, and for the rows of one call.
+const RECOVERY_MESSAGE_BYTES: usize = 64 << 20;
 
 /// The parts that the services are made of.
 pub struct Parts {
@@ -68,7 +68,7 @@ pub struct Parts {
     /// Lists and splits ranges.
     pub ranges: RangesService,
     /// Surveys and halts this node.
-    pub(crate) founding: FoundingService,
+    pub(crate) recovery: RecoveryService,
     /// Whether this node is ready for traffic.
     pub readiness: watch::Receiver<Readiness>,
     /// Counters of the transport between nodes.
@@ -80,7 +80,7 @@ pub struct Parts {
     /// What the services of etcd's API share.
     pub etcd: Arc<etcd::Shared>,
     /// The memory for messages in transit.
-    pub rooms: Rooms,
+    pub budgets: MemoryBudgets,
 }
 
 /// The running servers.
@@ -110,10 +110,11 @@ pub fn serve(
     parts: Parts,
 ) -> Serving {
     let (draining, drained) = watch::channel(false);
-    let [client, peer] = [client, peer].map(|listener| listener.with_room(&parts.rooms.response_memory));
+    let [client, peer] =
+        [client, peer].map(|listener| listener.with_response_memory(&parts.budgets.response_memory));
     let administration = administration(config, &parts);
     if let Some(first) = clients.first() {
-        let (others, request_memory) = (administration.clone(), parts.rooms.request_memory.clone());
+        let (others, request_memory) = (administration.clone(), parts.budgets.request_memory.clone());
         let services = Services { kv: Some(kv(config, first, &parts)), etcd: None, others, request_memory };
         let (data, book) = (config.data_dir.clone(), parts.book.clone());
         let serving = local::serve(
@@ -127,7 +128,8 @@ pub fn serve(
         first.runtime().spawn(parts.watching.clone().drive(forwarding_executor(config, first, &parts)));
     }
     let mut served = serve_clients(config, client, clients, &parts, &drained);
-    if let Some(listener) = etcd.map(|listener| listener.with_room(&parts.rooms.response_memory)) {
+    if let Some(listener) = etcd.map(|listener| listener.with_response_memory(&parts.budgets.response_memory))
+    {
         served.extend(serve_etcd(config, listener, clients, &parts, &drained));
     }
     let (times, etcd) = (Arc::clone(&parts.times), Arc::clone(&parts.etcd));
@@ -143,8 +145,8 @@ fn executor(
     parts: &Parts,
     forwarder: Option<Forwarder>,
 ) -> Executor {
-    let (requests, replies) = parts.handle.requests();
-    runtime.runtime().spawn(replies);
+    let (requests, responses) = parts.handle.requests();
+    runtime.runtime().spawn(responses);
     let Config { deadline, session_expiry, batch_operations, .. } = *config;
     let settings = ApiSettings { deadline, session_expiry, batch_operations };
     Executor::new(
@@ -154,14 +156,14 @@ fn executor(
         forwarder,
         settings,
         Arc::clone(&parts.times),
-        Arc::clone(&parts.rooms.response_memory),
+        Arc::clone(&parts.budgets.response_memory),
     )
 }
 
 fn forwarder(config: &Config, parts: &Parts) -> Forwarder {
     let summary = parts.handle.summary();
     let cluster = move || summary.borrow().identity.member.unwrap_or_default().0;
-    Forwarder::new(parts.book.clone(), cluster, config.deadline, parts.rooms.forwarding.clone())
+    Forwarder::new(parts.book.clone(), cluster, config.deadline, parts.budgets.forwarding.clone())
 }
 
 /// Creates an executor that reaches the leader of every range.
@@ -214,7 +216,7 @@ fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
         parts.readiness.clone(),
         drained.clone(),
     ));
-    let request_memory = parts.rooms.request_memory.clone();
+    let request_memory = parts.budgets.request_memory.clone();
     let server = client_server(config.streams_per_connection).http2_only();
     async move {
         let v1 = reflection().build_v1().map_err(io::Error::other)?;
@@ -258,9 +260,9 @@ fn serve_etcd(
         let services = Services {
             kv: None,
             others: etcd.routes().add_service(health).prepare(),
-            etcd: Some((EtcdKvServer::new(etcd.clone()), config.etcd_patience(), etcd)),
+            etcd: Some((EtcdKvServer::new(etcd.clone()), config.etcd_timeout(), etcd)),
             request_memory: parts
-                .rooms
+                .budgets
                 .request_memory
                 .with_limit(etcd::MESSAGE_BYTES, etcd::errors::message_too_large),
         };
@@ -315,7 +317,7 @@ fn administration(config: &Config, parts: &Parts) -> Routes {
         addresses,
         readiness,
         beginning: Beginning::default(),
-        files: parts.founding.files.clone(),
+        files: parts.recovery.files.clone(),
     }))
     .add_service(BookmarksServer::new(BookmarksService {
         handle: parts.handle.clone(),
@@ -328,7 +330,7 @@ fn administration(config: &Config, parts: &Parts) -> Routes {
         book: parts.book.clone(),
         limits: config.limits(),
     }))
-    .add_service(FoundingServer::new(parts.founding.clone()))
+    .add_service(FoundingServer::new(parts.recovery.clone()))
     .add_service(SecurityServer::new(parts.security.clone()))
     .add_service(RangesServer::new(parts.ranges.clone()))
     .add_service(ClusterServer::new(cluster))
@@ -386,16 +388,16 @@ fn peer_server() -> Server {
     server
 }
 
-/// Serves the administration of a node that runs no store. A halted one also takes the steps of a founding.
+/// Serves the administration of a node that runs no store. A halted one also takes the steps of a restore or a recovery.
 pub(crate) async fn idle(
     peer: Listener,
     admin: IdleAdmin,
-    founding: Option<FoundingService>,
+    recovery: Option<RecoveryService>,
 ) -> io::Result<()> {
     let (mut others, mut most) = (Routes::new(AdminServer::new(admin)), PEER_MESSAGE_BYTES);
-    if let Some(founding) = founding {
-        most = FOUNDING_MESSAGE_BYTES;
-        others = others.add_service(FoundingServer::new(founding).max_decoding_message_size(most));
+    if let Some(recovery) = recovery {
+        most = RECOVERY_MESSAGE_BYTES;
+        others = others.add_service(FoundingServer::new(recovery).max_decoding_message_size(most));
     }
     let services = Services { kv: None, etcd: None, others, request_memory: RequestMemory::of_peers(most) };
     let (_never, drained) = watch::channel(false);

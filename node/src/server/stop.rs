@@ -25,7 +25,7 @@ const AGAIN: Duration = Duration::from_millis(200);
 const FORWARDING_ENDS: Duration = Duration::from_millis(200);
 
 /// How long a node that starts again waits for the calls of clients. It must not go on serving for long.
-const LAST_ANSWERS: Duration = Duration::from_millis(100);
+const LAST_RESPONSES: Duration = Duration::from_millis(100);
 
 /// The default of `etcd_shutdown_delay`. Kubernetes stops a pod at the same time as it begins to take it out of its
 /// Services, which usually takes a second or two.
@@ -59,13 +59,13 @@ impl Node {
         {
             tracing::warn!("leadership was not handed over in time: the other nodes will elect a leader");
         }
-        let patience = self.config.drain_timeout;
+        let time_limit = self.config.drain_timeout;
         if let State::Running { serving, .. } = &self.state {
             // etcd's writes have no sessions, so one that is on its way here when the node closes would fail.
             let quiet = FORWARDING_ENDS + 2 * self.config.round_trip.unwrap_or_default();
-            let _ = timeout(patience, serving.times.forwarding_ends(quiet)).await;
+            let _ = timeout(time_limit, serving.times.forwarding_ends(quiet)).await;
         }
-        self.close(patience).await
+        self.close(time_limit).await
     }
 
     /// Closes the node, and starts it again at the same addresses. It is about to leave its cluster, so it hands
@@ -80,17 +80,17 @@ impl Node {
             ..self.config.clone()
         };
         self.readiness.send_replace(Readiness::stopping());
-        self.close(LAST_ANSWERS).await?;
+        self.close(LAST_RESPONSES).await?;
         Self::start(config).await
     }
 
-    /// Waits at most `patience` for the calls of clients, and then stops the threads.
-    async fn close(self, patience: Duration) -> Result<(), Termination> {
+    /// Waits at most `timeout` for the calls of clients, and then stops the threads.
+    async fn close(self, timeout: Duration) -> Result<(), Termination> {
         let id = self.id();
         let Self { state, peers, clients, lock, .. } = self;
         let State::Running { handle, running, serving, .. } = state else { return Ok(()) };
         let (etcd, runtime) = (Arc::clone(&serving.etcd), tokio::runtime::Handle::current());
-        serving.drain(patience).await;
+        serving.drain(timeout).await;
         drop(handle);
         let stopped = tokio::task::spawn_blocking(move || {
             // The runtimes go first, so that no new requests reach the store.

@@ -1,4 +1,4 @@
-//! What other threads have to know about the system range to interpret a reply.
+//! What other threads have to know about the system range to interpret a response.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::uptime;
 
-/// It is updated before any reply that depends on a later entry.
+/// It is updated before any response that depends on a later entry.
 #[derive(Debug, Default)]
 pub(crate) struct Applied {
     barrier: AtomicU64,

@@ -133,8 +133,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
     fn turn(&mut self, Turns { tasks, last, since_look, period, meter }: &mut Turns) -> Result<bool, Fault> {
         let more = self.snapshot_worker.work(BUDGET)?;
         self.pass_on();
-        let patience = if more { Duration::ZERO } else { self.tick.min(*period) };
-        if !self.tasks.take(tasks, Some(patience)) {
+        let timeout = if more { Duration::ZERO } else { self.tick.min(*period) };
+        if !self.tasks.take(tasks, Some(timeout)) {
             return Ok(false);
         }
         for task in tasks.drain(..) {
@@ -164,8 +164,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
                     self.snapshot_worker.receive(from, ChunkMessage::Request(request))?;
                 }
             }
-            Task::Response(from, reply) => {
-                self.snapshot_worker.receive(from, ChunkMessage::Response(reply))?
+            Task::Response(from, response) => {
+                self.snapshot_worker.receive(from, ChunkMessage::Response(response))?
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         for (node, message) in output.messages {
             match message {
                 ChunkMessage::Request(request) => inputs.push(SnapshotInput::Fetch(node, request)),
-                ChunkMessage::Response(reply) => self.answer(node, reply),
+                ChunkMessage::Response(response) => self.respond(node, response),
             }
         }
         if !inputs.is_empty() {
@@ -189,8 +189,8 @@ impl<E: Engine<View: Send> + Send> Background<E> {
         }
     }
 
-    fn answer(&mut self, to: NodeId, reply: ChunkResponse) {
-        let ChunkResponse { range, id, piece, content } = reply;
+    fn respond(&mut self, to: NodeId, response: ChunkResponse) {
+        let ChunkResponse { range, id, piece, content } = response;
         let request = ChunkRequest { range, id, piece };
         let waited =
             self.waiting.extract_if(.., |(node, waits_for, _)| (*node, &*waits_for) == (to, &request));

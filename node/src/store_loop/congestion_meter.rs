@@ -53,7 +53,7 @@ impl CongestionMeter {
     }
 
     /// Returns how soon the loop has to read again even if nothing arrives. RocksDB does not report the end of a flush.
-    pub(super) fn patience(&self) -> Option<Duration> {
+    pub(super) fn timeout(&self) -> Option<Duration> {
         self.held_until.map(|_| PERIOD)
     }
 }

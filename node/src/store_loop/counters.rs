@@ -101,7 +101,7 @@ pub struct Counters {
     pub foreground_depth: Counter,
     /// Gauge: their size in bytes.
     pub foreground_bytes: Counter,
-    /// Gauge: client writes in progress, from admission to the answer.
+    /// Gauge: client writes in progress, from admission to the response.
     pub writes_under_way: Counter,
     /// Gauge: the current limit on client writes in progress.
     pub writes_limit: Counter,

@@ -64,18 +64,18 @@ pub enum AdminCallError {
     /// Nothing was done.
     #[error(transparent)]
     Refused(#[from] AdminError),
-    /// The answer was lost: the call may have been executed.
+    /// The response was lost: the call may have been executed.
     #[error("this node is stopping: the call may have been executed, ask another node for the status")]
     Stopping,
 }
 
 impl Handle {
-    /// Returns a sender for the requests of one runtime, and a future that delivers their replies. Spawn the future on
+    /// Returns a sender for the requests of one runtime, and a future that delivers their responses. Spawn the future on
     /// that runtime; it ends when the loop does. Call this once for each runtime: the loop keeps the mailbox for good.
     pub fn requests(&self) -> (RequestSender, impl Future<Output = ()> + Send + 'static) {
-        let replies = Arc::new(Mailbox::default());
-        let mailbox = self.inbox.add_mailbox(&replies);
-        (RequestSender { prefetcher: Arc::clone(&self.prefetcher), mailbox }, distribute(replies))
+        let responses = Arc::new(Mailbox::default());
+        let mailbox = self.inbox.add_mailbox(&responses);
+        (RequestSender { prefetcher: Arc::clone(&self.prefetcher), mailbox }, distribute(responses))
     }
 
     /// Passes on an envelope from a peer. Waits while too many envelopes are queued, and drops it if the process is
@@ -99,32 +99,32 @@ impl Handle {
     /// # Errors
     /// The store refused the call, or the process is stopping.
     pub async fn admin(&self, request: AdminRequest) -> Result<AdminResponse, AdminCallError> {
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.inbox.send(Input::Admin(request, answered)).await;
-        answer.await.unwrap_or(Err(AdminCallError::Stopping))
+        response.await.unwrap_or(Err(AdminCallError::Stopping))
     }
 
     /// Returns the current status, or `None` if the process is stopping.
     pub async fn status(&self) -> Option<NodeStatus> {
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.inbox.send(Input::Status(answered)).await;
-        answer.await.ok()
+        response.await.ok()
     }
 
     /// Returns the status of a replica, or `None` if there is none or the process is stopping.
     pub async fn replica(&self, range: RangeId) -> Option<ReplicaStatus> {
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.inbox.send(Input::Replica(range, answered)).await;
-        answer.await.ok()?
+        response.await.ok()?
     }
 
     /// Returns a page of the cluster's ranges, from the one that has `from`, and where the next page begins. A `limit`
     /// of 0 asks for a full page. Returns `None` if the process is stopping.
     pub async fn ranges(&self, from: Bytes, limit: usize) -> Option<(Vec<Listed>, Option<Bytes>)> {
         let limit = if limit == 0 { PAGE_RANGES } else { limit.min(PAGE_RANGES) };
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.inbox.send(Input::Ranges { from, limit: limit + 1, answered }).await;
-        let mut page = answer.await.ok()?;
+        let mut page = response.await.ok()?;
         let resume = page.get(limit).map(|next| next.start.clone());
         page.truncate(limit);
         Some((page, resume))
@@ -132,9 +132,9 @@ impl Handle {
 
     /// Returns a reader of this node's copy of the etcd keyspace. It keeps the data open.
     pub(crate) async fn etcd_reader(&self) -> Result<EtcdReader, RequestError> {
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.inbox.send(Input::EtcdReader(answered)).await;
-        answer.await.unwrap_or(Err(RequestError::NoLeader))
+        response.await.unwrap_or(Err(RequestError::NoLeader))
     }
 
     /// Ends the node, because a read on another thread has failed.
@@ -147,14 +147,14 @@ impl Handle {
         self.inbox.send(Input::Members(roster)).await;
     }
 
-    /// Returns a summary that is updated within some tens of milliseconds, and before each answer of
+    /// Returns a summary that is updated within some tens of milliseconds, and before each response of
     /// [`Self::status`].
     #[must_use]
     pub fn summary(&self) -> watch::Receiver<Summary> {
         self.summary.clone()
     }
 
-    /// Returns the applied policy. It is updated before any reply that depends on a later entry.
+    /// Returns the applied policy. It is updated before any response that depends on a later entry.
     #[must_use]
     pub fn policy(&self) -> watch::Receiver<Policy> {
         self.policy.clone()
@@ -163,16 +163,16 @@ impl Handle {
     /// Reads a piece of a snapshot for the peer `from`. Returns `None` if too many requests are queued or the process
     /// is stopping; the peer will ask again. This can take as long as the disk needs; drop the future to cancel it.
     pub async fn chunk(&self, from: NodeId, request: ChunkRequest) -> Option<ChunkContent> {
-        let (answered, answer) = oneshot::channel();
+        let (answered, response) = oneshot::channel();
         self.background.push(Task::Serve(from, request, answered), MAX_CHUNKS)?;
-        answer.await.ok()
+        response.await.ok()
     }
 
     /// Passes on a piece of a snapshot that the peer `from` sent in response to
     /// [`Outbound::fetch`](crate::store_loop::Outbound::fetch). It is dropped if too many are queued, and requested
     /// again.
-    pub fn chunk_reply(&self, from: NodeId, reply: ChunkResponse) {
-        self.background.push(Task::Response(from, reply), MAX_CHUNKS);
+    pub fn chunk_response(&self, from: NodeId, response: ChunkResponse) {
+        self.background.push(Task::Response(from, response), MAX_CHUNKS);
     }
 
     /// Returns the state of snapshot transfers, which is updated every second.

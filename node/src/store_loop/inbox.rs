@@ -19,7 +19,7 @@ use super::counters::Counters;
 use super::pending::Pending;
 use super::queue::lock;
 use super::requests::{Callback, Mailbox};
-use super::write_limit::{WriteAnswers, WriteLimit};
+use super::write_limit::{WriteLimit, WriteResponses};
 use super::{AdminCallError, EtcdReader, clock, size};
 
 /// The limits of the lanes.
@@ -31,7 +31,7 @@ pub struct InboxLimits {
     pub foreground_bytes: usize,
     /// The maximum size of all envelopes, in bytes. A single one always fits.
     pub system_bytes: usize,
-    /// A write that would wait longer than this for its answer is refused.
+    /// A write that would wait longer than this for its response is refused.
     pub write_wait: Duration,
 }
 
@@ -84,7 +84,7 @@ pub(super) enum SnapshotInput {
 
 /// A request of a client, in the foreground lane.
 pub(super) struct ClientRequest {
-    /// The number of the mailbox that gets the reply.
+    /// The number of the mailbox that gets the response.
     pub(super) mailbox: usize,
     pub(super) by: Requester,
     pub(super) request: Request,
@@ -111,7 +111,7 @@ pub(super) struct Taken {
     /// The requests that were processed since the last time.
     pub(super) done: Load,
     /// The writes that were answered since the last time.
-    pub(super) answered: WriteAnswers,
+    pub(super) answered: WriteResponses,
 }
 
 impl Taken {
@@ -313,8 +313,8 @@ impl Inbox {
     }
 
     /// Moves all inputs into `taken`. Requests are only moved once all earlier ones are processed. If there is
-    /// nothing to do, sleeps for at most `patience`. Returns false if the loop must end.
-    pub(super) fn take(&self, taken: &mut Taken, patience: Option<Duration>) -> bool {
+    /// nothing to do, sleeps for at most `timeout`. Returns false if the loop must end.
+    pub(super) fn take(&self, taken: &mut Taken, timeout: Option<Duration>) -> bool {
         let mut lanes = lock(&self.lanes);
         let Load { count, bytes } = std::mem::take(&mut taken.done);
         lanes.foreground_load.count -= count;
@@ -323,13 +323,13 @@ impl Inbox {
         if answered.count > 0 {
             lanes.write_limit.answered(&answered, clock::monotonic());
         }
-        if let Some(patience) = patience
+        if let Some(timeout) = timeout
             && taken.foreground.is_empty()
             && lanes.is_empty()
         {
             lanes.sleeps = true;
             // After a spurious wake-up, the loop finds nothing and sleeps again.
-            (lanes, _) = self.filled.wait_timeout(lanes, patience).unwrap_or_else(PoisonError::into_inner);
+            (lanes, _) = self.filled.wait_timeout(lanes, timeout).unwrap_or_else(PoisonError::into_inner);
             lanes.sleeps = false;
         }
         self.count(&lanes);

@@ -4,7 +4,7 @@
 //!              Handle, RequestSender                               Outbound
 //!                   │ inbox: system, foreground, elastic lane          ▲
 //!              ┌────▼────┐ envelopes first ────────────────────────────┘
-//!   answers ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
+//! responses ◄──┤ "store" ├──────────► "log":    one synced write for all batches that wait ──► inbox
 //!              │         ├──────────► "flush":  flushes of the data engine ──────────────────► inbox
 //!              │         ├──────────► "placement": plans of where replicas should be ────────► inbox
 //!              └─────────┘ ◄────────► "background": snapshots on their way
@@ -15,7 +15,7 @@
 //!
 //! The loop takes all waiting inputs at once, passes them to the [`Store`], and carries out the result. Inputs that
 //! arrive during a write of the log share the next one. Busy threads cause no system calls for each piece of work: a
-//! thread is only woken if it sleeps, and a runtime gets all answers of a turn with one wake-up.
+//! thread is only woken if it sleeps, and a runtime gets all responses of a turn with one wake-up.
 //!
 //! Further "store" threads share the steps in which several ranges have work, and "prefetch" threads wait for the disk
 //! on behalf of requests.

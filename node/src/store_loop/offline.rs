@@ -1,4 +1,4 @@
-//! Opens the databases of a data folder, for a store or for the founding of a new cluster.
+//! Opens the databases of a data folder, for a store or for a restore or a recovery.
 
 use std::path::{Path, PathBuf};
 

@@ -1,11 +1,11 @@
-//! Callers that wait for an answer of the store.
+//! Callers that wait for a response of the store.
 
 use store::command::request::Token;
 
 /// Generations start over here, which keeps tokens below those of the store itself.
 const GENERATIONS: u32 = (Token::FIRST_OWN.0 >> 32) as u32;
 
-/// Callers by token. Tokens are never reused, so a second answer to a token finds no caller.
+/// Callers by token. Tokens are never reused, so a second response to a token finds no caller.
 pub(super) struct Pending<T> {
     slots: Vec<Slot<T>>,
     free: Vec<u32>,
@@ -23,14 +23,14 @@ impl<T> Pending<T> {
     }
 
     pub(super) fn insert(&mut self, waits: T) -> Token {
-        let place = self.free.pop().unwrap_or_else(|| {
+        let index = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Slot { generation: 0, waits: None });
             u32::try_from(self.slots.len() - 1).unwrap_or(u32::MAX)
         });
-        let slot = &mut self.slots[place as usize];
+        let slot = &mut self.slots[index as usize];
         slot.generation = (slot.generation + 1) % GENERATIONS;
         slot.waits = Some(waits);
-        Token(u64::from(slot.generation) << 32 | u64::from(place))
+        Token(u64::from(slot.generation) << 32 | u64::from(index))
     }
 
     pub(super) fn get_mut(&mut self, token: Token) -> Option<&mut T> {
@@ -39,12 +39,12 @@ impl<T> Pending<T> {
 
     pub(super) fn remove(&mut self, token: Token) -> Option<T> {
         let waits = self.slot(token)?.waits.take()?;
-        self.free.push(place(token));
+        self.free.push(index(token));
         Some(waits)
     }
 
     fn slot(&mut self, token: Token) -> Option<&mut Slot<T>> {
-        self.slots.get_mut(place(token) as usize).filter(|slot| u64::from(slot.generation) == token.0 >> 32)
+        self.slots.get_mut(index(token) as usize).filter(|slot| u64::from(slot.generation) == token.0 >> 32)
     }
 
     /// Removes all callers.
@@ -54,7 +54,7 @@ impl<T> Pending<T> {
     }
 }
 
-fn place(token: Token) -> u32 {
+fn index(token: Token) -> u32 {
     (token.0 & u64::from(u32::MAX)) as u32
 }
 

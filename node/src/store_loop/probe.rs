@@ -15,9 +15,9 @@ const NAME: &str = "probe";
 /// The smallest unit that file systems write.
 const BYTES: [u8; 4 << 10] = [0; 4 << 10];
 
-/// Writes once for each question, until the sender is gone. Only the time of the answer matters: if the disk reports
+/// Writes once for each question, until the sender is gone. Only the time of the response matters: if the disk reports
 /// an error, the databases will report it too.
-pub(super) fn answer(questions: &Receiver<()>, data: &Path, pulse: &Pulse) {
+pub(super) fn respond(questions: &Receiver<()>, data: &Path, pulse: &Pulse) {
     let mut files = Vec::new();
     while questions.recv().is_ok() {
         pulse.begin();

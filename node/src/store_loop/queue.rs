@@ -55,17 +55,17 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Moves all items into `taken`, which must be empty. If there are none, waits for at most `patience`, or
+    /// Moves all items into `taken`, which must be empty. If there are none, waits for at most `timeout`, or
     /// indefinitely without it. Returns false if the queue is closed and empty.
-    pub(super) fn take(&self, taken: &mut Vec<T>, patience: Option<Duration>) -> bool {
+    pub(super) fn take(&self, taken: &mut Vec<T>, timeout: Option<Duration>) -> bool {
         let mut state = lock(&self.state);
         let mut waits = true;
         while waits && state.items.is_empty() && !state.closed {
             state.sleeps = true;
-            match patience {
+            match timeout {
                 None => state = self.filled.wait(state).unwrap_or_else(PoisonError::into_inner),
-                Some(patience) => {
-                    let woken = self.filled.wait_timeout(state, patience);
+                Some(timeout) => {
+                    let woken = self.filled.wait_timeout(state, timeout);
                     let (locked, end) = woken.unwrap_or_else(PoisonError::into_inner);
                     (state, waits) = (locked, !end.timed_out());
                 }

@@ -1,4 +1,4 @@
-//! Carries requests from a runtime to the store loop, and their replies back. All replies of a turn are handed over
+//! Carries requests from a runtime to the store loop, and their responses back. All responses of a turn are handed over
 //! at once, with a single wake-up.
 
 use std::sync::{Arc, Mutex};
@@ -12,19 +12,19 @@ use super::prefetch::Prefetcher;
 use super::queue::lock;
 use super::{clock, size};
 
-/// Called with the reply to a request.
+/// Called with the response to a request.
 pub(super) type Callback = Box<dyn FnOnce(request::Result<Response>) + Send>;
 
 /// Sends requests of one runtime to the store loop; cheap to clone.
 #[derive(Clone)]
 pub struct RequestSender {
     pub(crate) prefetcher: Arc<Prefetcher>,
-    /// The number of the mailbox that gets its replies.
+    /// The number of the mailbox that gets its responses.
     pub(crate) mailbox: usize,
 }
 
 impl RequestSender {
-    /// Sends a request. `callback` runs on the runtime of this sender, with the reply or an error; if the inbox
+    /// Sends a request. `callback` runs on the runtime of this sender, with the response or an error; if the inbox
     /// refuses the request, it runs at once. If the process stops, it gets [`RequestError::NoLeader`] when nothing
     /// was executed, and [`RequestError::OutcomeUnknown`] otherwise. If a thread panics, it is dropped without a
     /// call. Later requests can overtake it.
@@ -60,21 +60,21 @@ impl RequestSender {
         }
     }
 
-    /// Sends a request and waits for the reply.
+    /// Sends a request and waits for the response.
     ///
     /// # Errors
     /// Returns the same errors as [`RequestSender::send`].
     pub async fn call(&self, request: Request) -> request::Result<Response> {
-        let (replied, reply) = oneshot::channel();
-        self.send(request, |reply| {
+        let (replied, response) = oneshot::channel();
+        self.send(request, |response| {
             // The caller may have gone away.
-            let _ = replied.send(reply);
+            let _ = replied.send(response);
         });
-        reply.await.unwrap_or(Err(RequestError::OutcomeUnknown))
+        response.await.unwrap_or(Err(RequestError::OutcomeUnknown))
     }
 }
 
-/// Replies on their way to one runtime.
+/// Responses on their way to one runtime.
 #[derive(Default)]
 pub(crate) struct Mailbox {
     content: Mutex<Content>,
@@ -83,7 +83,7 @@ pub(crate) struct Mailbox {
 
 #[derive(Default)]
 struct Content {
-    replies: Vec<(Callback, request::Result<Response>)>,
+    responses: Vec<(Callback, request::Result<Response>)>,
     /// Whether the loop has ended.
     closed: bool,
     /// Whether the runtime has ended.
@@ -91,24 +91,24 @@ struct Content {
 }
 
 impl Mailbox {
-    /// Adds replies, and leaves `replies` empty.
-    pub(super) fn deliver(&self, replies: &mut Vec<(Callback, request::Result<Response>)>) {
+    /// Adds responses, and leaves `responses` empty.
+    pub(super) fn deliver(&self, responses: &mut Vec<(Callback, request::Result<Response>)>) {
         let mut content = lock(&self.content);
         if content.abandoned {
             drop(content);
-            replies.clear();
+            responses.clear();
             return;
         }
-        if content.replies.is_empty() {
-            std::mem::swap(&mut content.replies, replies);
+        if content.responses.is_empty() {
+            std::mem::swap(&mut content.responses, responses);
         } else {
-            content.replies.append(replies);
+            content.responses.append(responses);
         }
         drop(content);
         self.filled.notify_one();
     }
 
-    /// Tells the reader that no more replies will come.
+    /// Tells the reader that no more responses will come.
     pub(super) fn close(&self) {
         lock(&self.content).closed = true;
         self.filled.notify_one();
@@ -118,16 +118,16 @@ impl Mailbox {
 /// Runs the callbacks of a mailbox until the loop ends.
 pub(crate) async fn distribute(mailbox: Arc<Mailbox>) {
     let receiver = Receiver(mailbox);
-    let mut replies = Vec::new();
+    let mut responses = Vec::new();
     loop {
         receiver.0.filled.notified().await;
         let closed = {
             let mut content = lock(&receiver.0.content);
-            std::mem::swap(&mut content.replies, &mut replies);
+            std::mem::swap(&mut content.responses, &mut responses);
             content.closed
         };
-        for (callback, reply) in replies.drain(..) {
-            callback(reply);
+        for (callback, response) in responses.drain(..) {
+            callback(response);
         }
         if closed {
             return;
@@ -142,7 +142,7 @@ impl Drop for Receiver {
     fn drop(&mut self) {
         let mut content = lock(&self.0.content);
         content.abandoned = true;
-        let left = std::mem::take(&mut content.replies);
+        let left = std::mem::take(&mut content.responses);
         drop(content);
         drop(left);
     }

@@ -44,7 +44,7 @@ pub trait Outbound: Send {
     /// not fit into a queue are dropped, because Raft sends them again.
     fn send(&mut self, envelopes: Vec<NodeEnvelope>);
 
-    /// Requests a piece of a snapshot from a node. The answer goes to
+    /// Requests a piece of a snapshot from a node. The response goes to
     /// [`Handle::chunk_reply`](crate::store_loop::Handle::chunk_reply). Requests that fail or do not fit into the
     /// queue are dropped, and repeated later.
     fn fetch(&mut self, from: NodeId, request: ChunkRequest);
@@ -75,7 +75,7 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
     pub(super) fn run(mut self) {
         let mut taken = Taken::default();
         let mut idle = false;
-        while self.shared.inbox.take(&mut taken, idle.then(|| self.patience())) {
+        while self.shared.inbox.take(&mut taken, idle.then(|| self.timeout())) {
             self.pulse.begin();
             match self.turn(&mut taken) {
                 Ok(busy) => idle = !busy,
@@ -90,9 +90,9 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
     }
 
     /// Returns how long the loop may sleep if nothing arrives.
-    fn patience(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         let next = [self.store.next_deadline(), self.publisher.due()].into_iter().flatten().min();
-        let longest = self.congestion.patience().unwrap_or(LONGEST_SLEEP);
+        let longest = self.congestion.timeout().unwrap_or(LONGEST_SLEEP);
         next.map_or(longest, |next| next.since(clock::now().time).min(longest))
     }
 
@@ -157,7 +157,7 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
         Ok(true)
     }
 
-    /// Comes before replies and readers, which are checked against it.
+    /// Comes before responses and readers, which are checked against it.
     fn publish_applied(&self) {
         if let Some(policy) =
             self.store.policy().filter(|policy| policy.version > self.policy.borrow().version)
@@ -233,13 +233,13 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
         output.blocked.into_iter().for_each(|token| self.waiting.blocked(token));
         if !output.responses.is_empty() {
             let now = clock::monotonic();
-            for (token, reply) in output.responses {
-                self.waiting.reply(token, reply, now);
+            for (token, response) in output.responses {
+                self.waiting.respond(token, response, now);
             }
             self.waiting.deliver();
         }
-        for (token, answer) in output.admin {
-            self.waiting.answer_administrator(token, answer);
+        for (token, result) in output.admin {
+            self.waiting.respond_to_administrator(token, result);
         }
         for event in output.snapshots {
             self.background.0.push(Task::Event(event), usize::MAX);
@@ -255,7 +255,7 @@ impl<L: LogReader + Sync, E: Engine<View = RocksView> + Sync> StoreLoop<L, E> {
         Ok(())
     }
 
-    /// Tells all waiting callers that there will be no answer.
+    /// Tells all waiting callers that there will be no response.
     fn end(mut self, taken: Taken) {
         self.shared.inbox.close();
         let mut rest = Taken::default();

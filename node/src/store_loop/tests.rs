@@ -96,24 +96,24 @@ fn put_while_the_log(mode_then: u8) -> (Result<(), RequestError>, Fault, Running
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let test = async {
         let (handle, running) = start(data.path(), &mode);
-        let (requests, replies) = handle.requests();
-        tokio::spawn(replies);
+        let (requests, responses) = handle.requests();
+        tokio::spawn(responses);
         let voters = vec![(NodeId(1), handle.summary().borrow().identity.disk)];
         handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await.unwrap();
         handle.summary().wait_for(|summary| summary.serves_writes).await.unwrap();
         put(&requests).await.unwrap();
         mode.store(mode_then, Ordering::Relaxed);
-        let answer = put(&requests).await;
+        let response = put(&requests).await;
         assert_eq!(put(&requests).await, Err(RequestError::NoLeader), "new requests are refused");
-        (answer, running.fault().await, running)
+        (response, running.fault().await, running)
     };
     runtime.block_on(async { tokio::time::timeout(Duration::from_secs(30), test).await.unwrap() })
 }
 
 #[test]
 fn a_write_that_is_not_durable_is_not_acknowledged_and_stops_the_process() {
-    let (answer, fault, running) = put_while_the_log(FAILS);
-    assert_eq!(answer, Err(RequestError::OutcomeUnknown));
+    let (response, fault, running) = put_while_the_log(FAILS);
+    assert_eq!(response, Err(RequestError::OutcomeUnknown));
     assert_eq!(fault, Fault::Store(StoreFault::Log(sync_error())));
     assert_eq!(fault.exit_code(), ExitCode::Sync);
     assert_eq!(running.stop(), Err(fault));
@@ -121,8 +121,8 @@ fn a_write_that_is_not_durable_is_not_acknowledged_and_stops_the_process() {
 
 #[test]
 fn a_panic_of_a_thread_is_a_fault() {
-    let (answer, fault, running) = put_while_the_log(PANICS);
-    assert_eq!(answer, Err(RequestError::OutcomeUnknown));
+    let (response, fault, running) = put_while_the_log(PANICS);
+    assert_eq!(response, Err(RequestError::OutcomeUnknown));
     assert_eq!(fault, Fault::Panicked { thread: "log" });
     assert_eq!(running.stop(), Err(fault));
 }
@@ -158,8 +158,8 @@ async fn the_summary_is_no_older_than_a_status() {
     let (handle, running) = start(data.path(), &Arc::new(AtomicU8::new(WELL)));
     let voters = vec![(NodeId(1), handle.summary().borrow().identity.disk)];
     handle.admin(AdminRequest::Bootstrap { cluster: ClusterId(1), voters }).await.unwrap();
-    let (requests, replies) = handle.requests();
-    tokio::spawn(replies);
+    let (requests, responses) = handle.requests();
+    tokio::spawn(responses);
     let mut summary = handle.summary();
     let serves = summary.wait_for(|summary| summary.serves_writes);
     drop(tokio::time::timeout(Duration::from_secs(30), serves).await.unwrap().unwrap());

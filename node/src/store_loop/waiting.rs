@@ -1,4 +1,4 @@
-//! Clients and administrators that wait for the store, and the delivery of their answers.
+//! Clients and administrators that wait for the store, and the delivery of their responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +12,18 @@ use super::AdminCallError;
 use super::inbox::ClientRequest;
 use super::pending::Pending;
 use super::requests::{Callback, Mailbox};
-use super::write_limit::WriteAnswers;
+use super::write_limit::WriteResponses;
 
-/// Sends the answer to an administrator.
-pub(super) type Answered = oneshot::Sender<Result<AdminResponse, AdminCallError>>;
+/// Sends the response to an administrator.
+pub(super) type AdminResponder = oneshot::Sender<Result<AdminResponse, AdminCallError>>;
 
 /// Clients and administrators that wait.
 pub(super) struct Waiting {
     clients: Pending<Client>,
-    administrators: Pending<Answered>,
+    administrators: Pending<AdminResponder>,
     /// The runtimes that send requests, by number.
     runtimes: Vec<Runtime>,
-    answered: WriteAnswers,
+    answered: WriteResponses,
 }
 
 struct Client {
@@ -39,8 +39,8 @@ struct Client {
 
 struct Runtime {
     mailbox: Arc<Mailbox>,
-    /// Replies that are not delivered yet.
-    replies: Vec<(Callback, request::Result<Response>)>,
+    /// Responses that are not delivered yet.
+    responses: Vec<(Callback, request::Result<Response>)>,
 }
 
 impl Waiting {
@@ -49,38 +49,38 @@ impl Waiting {
             clients: Pending::new(),
             administrators: Pending::new(),
             runtimes: Vec::new(),
-            answered: WriteAnswers::default(),
+            answered: WriteResponses::default(),
         }
     }
 
     /// Adds a runtime. Runtimes arrive in the order of their numbers, each before its first request.
     pub(super) fn add_runtime(&mut self, mailbox: Arc<Mailbox>) {
-        self.runtimes.push(Runtime { mailbox, replies: Vec::new() });
+        self.runtimes.push(Runtime { mailbox, responses: Vec::new() });
     }
 
-    /// Stores the caller of a request, and returns the token for its reply.
+    /// Stores the caller of a request, and returns the token for its response.
     pub(super) fn add_client(&mut self, request: ClientRequest) -> (Token, Request) {
         let ClientRequest { mailbox: runtime, request, is_write, range, sent_at, callback, .. } = request;
         let client = Client { runtime, callback, is_write, is_counted: is_write, range, sent_at };
         (self.clients.insert(client), request)
     }
 
-    pub(super) fn add_administrator(&mut self, answered: Answered) -> Token {
+    pub(super) fn add_administrator(&mut self, answered: AdminResponder) -> Token {
         self.administrators.insert(answered)
     }
 
-    /// Takes the reply for a client. [`Waiting::deliver`] hands it over.
-    pub(super) fn reply(&mut self, token: Token, reply: request::Result<Response>, now: Duration) {
+    /// Takes the response for a client. [`Waiting::deliver`] hands it over.
+    pub(super) fn respond(&mut self, token: Token, response: request::Result<Response>, now: Duration) {
         if let Some(Client { runtime, callback, is_counted, range, sent_at, .. }) = self.clients.remove(token)
         {
             if is_counted {
                 self.answered.add(range);
-                if reply.is_ok() {
+                if response.is_ok() {
                     self.answered.executed += 1;
                     self.answered.waited += now.saturating_sub(sent_at);
                 }
             }
-            self.hand_over(runtime, callback, reply);
+            self.hand_over(runtime, callback, response);
         }
     }
 
@@ -94,28 +94,32 @@ impl Waiting {
     }
 
     /// The writes that were answered since the last call.
-    pub(super) fn take_answered(&mut self) -> WriteAnswers {
+    pub(super) fn take_answered(&mut self) -> WriteResponses {
         std::mem::take(&mut self.answered)
     }
 
-    pub(super) fn answer_administrator(&mut self, token: Token, answer: Result<AdminResponse, AdminError>) {
+    pub(super) fn respond_to_administrator(
+        &mut self,
+        token: Token,
+        response: Result<AdminResponse, AdminError>,
+    ) {
         if let Some(answered) = self.administrators.remove(token) {
             // The caller may have gone away.
-            let _ = answered.send(answer.map_err(AdminCallError::Refused));
+            let _ = answered.send(response.map_err(AdminCallError::Refused));
         }
     }
 
-    fn hand_over(&mut self, runtime: usize, callback: Callback, reply: request::Result<Response>) {
+    fn hand_over(&mut self, runtime: usize, callback: Callback, response: request::Result<Response>) {
         if let Some(runtime) = self.runtimes.get_mut(runtime) {
-            runtime.replies.push((callback, reply));
+            runtime.responses.push((callback, response));
         }
     }
 
-    /// Delivers all replies, with one call for each runtime.
+    /// Delivers all responses, with one call for each runtime.
     pub(super) fn deliver(&mut self) {
-        for Runtime { mailbox, replies } in &mut self.runtimes {
-            if !replies.is_empty() {
-                mailbox.deliver(replies);
+        for Runtime { mailbox, responses } in &mut self.runtimes {
+            if !responses.is_empty() {
+                mailbox.deliver(responses);
             }
         }
     }
@@ -157,8 +161,8 @@ mod tests {
         });
         waiting.blocked(token);
         waiting.blocked(token);
-        waiting.reply(token, Ok(Response::Done), Duration::from_secs(2));
-        let WriteAnswers { count, executed, waited, ranges } = waiting.take_answered();
+        waiting.respond(token, Ok(Response::Done), Duration::from_secs(2));
+        let WriteResponses { count, executed, waited, ranges } = waiting.take_answered();
         assert_eq!((count, executed, waited, ranges), (1, 0, Duration::ZERO, vec![range]));
     }
 }

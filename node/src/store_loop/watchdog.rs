@@ -74,7 +74,7 @@ pub(super) fn watch(watched: Vec<Watched>, ended: &Receiver<()>, data: &Path, fa
     let mut watchdog = Watchdog { watched, disk: Watched::new(Arc::clone(&pulse), "a small write") };
     thread::scope(|threads| {
         let probe = thread::Builder::new().name("probe".into());
-        if let Err(error) = probe.spawn_scoped(threads, || probe::answer(&{ questions }, data, &pulse)) {
+        if let Err(error) = probe.spawn_scoped(threads, || probe::respond(&{ questions }, data, &pulse)) {
             return faults.raise(Fault::NoThread { thread: "probe", detail: error.to_string() });
         }
         // Dropped at the end of the scope, which ends the probe.
@@ -149,9 +149,9 @@ mod tests {
         (Watched::new(Arc::clone(&pulse), "a write"), pulse)
     }
 
-    /// Returns the first fault of a write that never finishes, and after how many checks it is reported. `answers`
+    /// Returns the first fault of a write that never finishes, and after how many checks it is reported. `responses`
     /// tells whether the disk answers the probe.
-    fn of_an_endless_write(answers: bool) -> (u64, Fault) {
+    fn of_an_endless_write(responses: bool) -> (u64, Fault) {
         let ((thread, write), (disk, probe)) = (watched(), watched());
         let mut watchdog = Watchdog { watched: vec![thread], disk };
         write.begin();
@@ -162,7 +162,7 @@ mod tests {
             }
             if is_held_up && probe.under_way().is_none() {
                 probe.begin();
-                if answers {
+                if responses {
                     probe.end();
                 }
             }

@@ -2,7 +2,7 @@
 //! clients would give up while they are executed.
 //!
 //! Like the window of a TCP connection in slow start, the limit grows with each write that is answered quickly. If
-//! answers stay late, it falls to what the measured rate allows.
+//! responses stay late, it falls to what the measured rate allows.
 //!
 //! A range without a quorum answers nothing, and would take the whole limit. So a range that has less than an equal
 //! share of the limit may exceed it.
@@ -18,7 +18,7 @@ use raft::RangeId;
 
 /// The initial limit: far less than a node executes in a second, far more than a burst of a few clients.
 const FIRST: usize = 2_048;
-/// The minimum, however slow the answers are: it takes some answers to notice that they have become faster.
+/// The minimum, however slow the responses are: it takes some responses to notice that they have become faster.
 const MIN: usize = 32;
 const MAX: usize = 65_536;
 /// When a refused client may try again, at the earliest and at the latest.
@@ -26,7 +26,7 @@ const DELAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_s
 
 /// Answered writes.
 #[derive(Default)]
-pub(super) struct WriteAnswers {
+pub(super) struct WriteResponses {
     /// All answered writes, and those that have stopped counting.
     pub(super) count: usize,
     /// The writes that were executed.
@@ -37,7 +37,7 @@ pub(super) struct WriteAnswers {
     pub(super) ranges: Vec<RangeId>,
 }
 
-impl WriteAnswers {
+impl WriteResponses {
     /// Adds a write that was admitted with `range`.
     pub(super) fn add(&mut self, range: Option<RangeId>) {
         self.count += 1;
@@ -58,17 +58,17 @@ pub(super) struct WriteLimit {
     under_way: usize,
     /// The writes in progress of each range that has any. Empty until the cluster is split.
     by_range: BTreeMap<RangeId, usize>,
-    /// The answers since `since`, by the monotonic clock.
-    recent: WriteAnswers,
+    /// The responses since `since`, by the monotonic clock.
+    recent: WriteResponses,
     since: Duration,
-    /// When answers were last found to be late.
+    /// When responses were last found to be late.
     late_at: Option<Duration>,
     delay: Duration,
 }
 
 impl WriteLimit {
     pub(super) fn new(wait: Duration) -> Self {
-        let (since, recent) = (Duration::ZERO, WriteAnswers::default());
+        let (since, recent) = (Duration::ZERO, WriteResponses::default());
         Self {
             wait,
             limit: FIRST,
@@ -102,7 +102,7 @@ impl WriteLimit {
     }
 
     /// Updates the limit after writes were answered.
-    pub(super) fn answered(&mut self, answered: &WriteAnswers, now: Duration) {
+    pub(super) fn answered(&mut self, answered: &WriteResponses, now: Duration) {
         let busy = self.under_way >= self.limit / 2;
         self.under_way -= answered.count;
         for range in &answered.ranges {
@@ -121,18 +121,18 @@ impl WriteLimit {
         self.recent.waited += answered.waited;
         if now.saturating_sub(self.since) >= self.wait / 4 {
             self.look(now);
-            (self.recent, self.since) = (WriteAnswers::default(), now);
+            (self.recent, self.since) = (WriteResponses::default(), now);
         }
     }
 
-    /// Adapts the limit to the rate of the recent answers.
+    /// Adapts the limit to the rate of the recent responses.
     fn look(&mut self, now: Duration) {
         let waited = self.recent.mean().unwrap_or_default();
         self.delay = waited.clamp(DELAY.0, DELAY.1);
         if waited <= self.wait {
             return;
         }
-        // Answers that are late only once have waited for a stall, which is over. Under overload, more follow soon.
+        // Responses that are late only once have waited for a stall, which is over. Under overload, more follow soon.
         if self.late_at.replace(now).is_some_and(|before| now.saturating_sub(before) <= waited + self.wait) {
             let elapsed = now.saturating_sub(self.since);
             let in_time = f64::from(self.recent.executed) * self.wait.div_duration_f64(elapsed);
@@ -193,7 +193,7 @@ mod tests {
                 executed += waits.len();
                 let (count, executed) = (waits.len(), u32::try_from(waits.len()).unwrap());
                 self.write_limit.answered(
-                    &WriteAnswers { count, executed, waited: waits.iter().sum(), ranges: Vec::new() },
+                    &WriteResponses { count, executed, waited: waits.iter().sum(), ranges: Vec::new() },
                     self.now,
                 );
             }
@@ -228,7 +228,7 @@ mod tests {
         (0..FIRST).for_each(|_| write_limit.enter(None).unwrap());
         assert!(write_limit.enter(None).is_err());
         write_limit
-            .answered(&WriteAnswers { count: FIRST, ..WriteAnswers::default() }, Duration::from_secs(9));
+            .answered(&WriteResponses { count: FIRST, ..WriteResponses::default() }, Duration::from_secs(9));
         assert_eq!((write_limit.limit(), write_limit.under_way()), (FIRST, 0));
         assert!(write_limit.enter(None).is_ok());
     }
@@ -244,7 +244,7 @@ mod tests {
             let count = fill(&mut write_limit, range);
             assert_eq!(count, FIRST / 2);
             let ranges = vec![RangeId(range); count];
-            write_limit.answered(&WriteAnswers { count, ranges, ..WriteAnswers::default() }, TURN);
+            write_limit.answered(&WriteResponses { count, ranges, ..WriteResponses::default() }, TURN);
         }
         assert_eq!(fill(&mut write_limit, 2), 0);
     }
@@ -255,7 +255,7 @@ mod tests {
             let mut server = Server::new();
             server.run(1, 256, 0);
             server.run(stalled_turns, 0, 0);
-            // The late answers come in two parts.
+            // The late responses come in two parts.
             server.run(2, 0, 128);
             server.run(idle_turns, 0, 0);
             server.run(1, 1, 1);
@@ -271,7 +271,8 @@ mod tests {
             let (count, each) = if turn % 40 == 0 { (100, 4 * WAIT) } else { (1, TURN) };
             (0..count).for_each(|_| write_limit.enter(None).unwrap());
             let (executed, waited) = (count as u32, count as u32 * each);
-            write_limit.answered(&WriteAnswers { count, executed, waited, ranges: Vec::new() }, turn * TURN);
+            write_limit
+                .answered(&WriteResponses { count, executed, waited, ranges: Vec::new() }, turn * TURN);
         }
         assert!(write_limit.limit() < FIRST / 4, "{}", write_limit.limit());
     }

@@ -25,7 +25,7 @@ pub struct PeerAddresses {
     /// The address of all other nodes, with `{node}` for the node id.
     pub template: Option<String>,
     /// A node without a configured address can only move after its old address has not answered for this long.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 /// The addresses that this node advertises.
@@ -41,7 +41,7 @@ pub struct Mine {
 
 /// The known addresses of a node, each as host:port.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Place {
+pub struct NodeAddresses {
     /// For peers and administrators.
     pub peer: Option<String>,
     /// For clients.
@@ -55,7 +55,7 @@ pub struct Place {
     pub earlier: Vec<String>,
 }
 
-impl Place {
+impl NodeAddresses {
     /// Replaces the addresses that are given and not too long.
     fn replace(&mut self, peer: Option<String>, client: Option<String>) {
         let fits = |said: &String| said.len() <= MAX_BYTES;
@@ -75,7 +75,7 @@ pub(super) struct Moved {
     /// The old address.
     pub(super) from: String,
     /// How long the old address must be silent before the new one is accepted.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 /// What a node has announced since this one was started.
@@ -97,7 +97,7 @@ pub struct AddressBook(Arc<Inner>, Guard);
 struct Inner {
     mine: Mine,
     configured: PeerAddresses,
-    learned: Mutex<BTreeMap<NodeId, Place>>,
+    learned: Mutex<BTreeMap<NodeId, NodeAddresses>>,
     seen: Mutex<BTreeMap<NodeId, IpAddr>>,
     /// The nodes that have introduced themselves since this one was started.
     met: watch::Sender<BTreeMap<NodeId, Met>>,
@@ -138,15 +138,15 @@ impl AddressBook {
     #[must_use]
     pub fn kept_in(file: PathBuf, mine: Mine, configured: PeerAddresses) -> Self {
         let kept = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let kept: BTreeMap<u64, Place> = kept.unwrap_or_default();
-        let learned = kept.into_iter().map(|(node, place)| (NodeId(node), place)).collect();
+        let kept: BTreeMap<u64, NodeAddresses> = kept.unwrap_or_default();
+        let learned = kept.into_iter().map(|(node, addresses)| (NodeId(node), addresses)).collect();
         Self::with(mine, configured, learned, Some(file))
     }
 
     fn with(
         mine: Mine,
         configured: PeerAddresses,
-        learned: BTreeMap<NodeId, Place>,
+        learned: BTreeMap<NodeId, NodeAddresses>,
         file: Option<PathBuf>,
     ) -> Self {
         Self(
@@ -181,7 +181,8 @@ impl AddressBook {
 
     /// Returns the address for peers of the node that serves clients at `client`.
     pub(crate) fn peer_of_client(&self, client: &str) -> Option<String> {
-        let node = *self.learned().iter().rfind(|(_, place)| place.client.as_deref() == Some(client))?.0;
+        let node =
+            *self.learned().iter().rfind(|(_, addresses)| addresses.client.as_deref() == Some(client))?.0;
         self.peer(node)
     }
 
@@ -210,39 +211,39 @@ impl AddressBook {
     }
 
     /// Returns the addresses at which peers may find a node: the current one first, then earlier ones.
-    pub(super) fn places(&self, node: NodeId) -> Vec<String> {
+    pub(super) fn peer_addresses(&self, node: NodeId) -> Vec<String> {
         if let Some(configured) = self.configured(node) {
             return vec![configured];
         }
         let learned = self.learned();
-        let Some(place) = learned.get(&node) else { return Vec::new() };
-        place.peer.iter().chain(&place.earlier).cloned().collect()
+        let Some(addresses) = learned.get(&node) else { return Vec::new() };
+        addresses.peer.iter().chain(&addresses.earlier).cloned().collect()
     }
 
     /// Returns the old address of `node` if it now claims to be at `said`.
     pub(super) fn moved_from(&self, node: NodeId, said: &str) -> Option<Moved> {
         let here = |known: &String| known == said || said.is_empty();
         if let Some(from) = self.configured(node) {
-            let patience = self.0.configured.patience / RETURNS_SOONER;
-            return (!here(&from)).then_some(Moved { from, patience });
+            let timeout = self.0.configured.timeout / RETURNS_SOONER;
+            return (!here(&from)).then_some(Moved { from, timeout });
         }
         let learned = self.learned();
         // Only an address that the node itself has announced is one that it can have left.
-        let place = learned.get(&node).filter(|place| place.boot > 0)?;
-        let from = place.peer.clone().filter(|known| !here(known))?;
-        let returned = place.earlier.iter().any(|earlier| earlier == said);
+        let addresses = learned.get(&node).filter(|addresses| addresses.boot > 0)?;
+        let from = addresses.peer.clone().filter(|known| !here(known))?;
+        let returned = addresses.earlier.iter().any(|earlier| earlier == said);
         let sooner = if returned { RETURNS_SOONER } else { 1 };
-        let patience = self.0.configured.patience / sooner;
-        Some(Moved { from, patience })
+        let timeout = self.0.configured.timeout / sooner;
+        Some(Moved { from, timeout })
     }
 
-    /// Notes that the old address of `node` does not answer. Returns whether that has lasted for `patience`.
-    pub(super) fn is_gone(&self, node: NodeId, patience: Duration) -> bool {
+    /// Notes that the old address of `node` does not answer. Returns whether that has lasted for `timeout`.
+    pub(super) fn is_gone(&self, node: NodeId, timeout: Duration) -> bool {
         let mut silent = lock(&self.0.silent);
         if silent.len() >= MAX_NODES && !silent.contains_key(&node) {
             return false;
         }
-        silent.entry(node).or_insert_with(Instant::now).elapsed() >= patience
+        silent.entry(node).or_insert_with(Instant::now).elapsed() >= timeout
     }
 
     /// Notes that the node is still at its old address.
@@ -253,8 +254,8 @@ impl AddressBook {
     /// Notes that the node has moved, so that its next announcement counts even if it comes from an earlier boot.
     pub(super) fn forget_start(&self, node: NodeId) {
         self.is_there(node);
-        if let Some(place) = self.learned().get_mut(&node) {
-            place.boot = 0;
+        if let Some(addresses) = self.learned().get_mut(&node) {
+            addresses.boot = 0;
         }
     }
 
@@ -322,10 +323,10 @@ impl AddressBook {
         lock(&self.0.seen).get(&node).copied()
     }
 
-    /// Waits until the addresses of a node differ from `places`.
-    pub(super) async fn moved(&self, node: NodeId, places: &[String]) {
+    /// Waits until the addresses of a node differ from `peer_addresses`.
+    pub(super) async fn moved(&self, node: NodeId, peer_addresses: &[String]) {
         let mut changes = self.0.changed.subscribe();
-        while self.places(node) == places {
+        while self.peer_addresses(node) == peer_addresses {
             // Cannot fail, because this book holds the sender.
             let _ = changes.changed().await;
         }
@@ -372,13 +373,13 @@ impl AddressBook {
 
     /// Returns all known addresses, including those of this node `me` in its boot number `boot`.
     #[must_use]
-    pub fn all(&self, me: NodeId, boot: u64) -> BTreeMap<NodeId, Place> {
+    pub fn all(&self, me: NodeId, boot: u64) -> BTreeMap<NodeId, NodeAddresses> {
         let mut all = self.learned().clone();
         for (node, address) in &self.0.configured.known {
             all.entry(NodeId(*node)).or_default().peer = Some(address.clone());
         }
         let Mine { peer, client, .. } = self.mine().clone();
-        all.insert(me, Place { peer: Some(peer), client: Some(client), boot, earlier: Vec::new() });
+        all.insert(me, NodeAddresses { peer: Some(peer), client: Some(client), boot, earlier: Vec::new() });
         all
     }
 
@@ -398,7 +399,7 @@ impl AddressBook {
     }
 
     /// Takes addresses that a node has announced itself.
-    pub fn learn_of_itself(&self, node: NodeId, said: Place) {
+    pub fn learn_of_itself(&self, node: NodeId, said: NodeAddresses) {
         self.take(node, |known| {
             if said.boot >= known.boot {
                 known.replace(said.peer, said.client);
@@ -409,28 +410,28 @@ impl AddressBook {
 
     /// Takes addresses that a node has heard about another one. They count if they come from a later boot of that
     /// node.
-    pub fn learn_hearsay(&self, node: NodeId, said: Place) {
+    pub fn learn_hearsay(&self, node: NodeId, said: NodeAddresses) {
         self.take(node, |known| {
             if said.boot > known.boot {
                 known.replace(said.peer, said.client);
                 known.boot = said.boot;
             } else {
-                let Place { peer, client, .. } = said;
+                let NodeAddresses { peer, client, .. } = said;
                 let unknown = |known: &Option<String>, said| if known.is_none() { said } else { None };
                 known.replace(unknown(&known.peer, peer), unknown(&known.client, client));
             }
         });
     }
 
-    fn take(&self, node: NodeId, change: impl FnOnce(&mut Place)) {
+    fn take(&self, node: NodeId, change: impl FnOnce(&mut NodeAddresses)) {
         let mut learned = self.learned();
         if learned.len() >= MAX_NODES && !learned.contains_key(&node) {
             return;
         }
-        let place = learned.entry(node).or_default();
-        let before = place.clone();
-        change(place);
-        if *place == before {
+        let addresses = learned.entry(node).or_default();
+        let before = addresses.clone();
+        change(addresses);
+        if *addresses == before {
             return;
         }
         drop(learned);
@@ -447,8 +448,8 @@ impl AddressBook {
         let Some(file) = &self.0.file else { return };
         // Reads the addresses while holding the lock, so that the last writer stores the latest ones.
         let _turn = lock(&self.0.keeping);
-        let content: BTreeMap<u64, Place> =
-            self.learned().iter().map(|(node, place)| (node.0, place.clone())).collect();
+        let content: BTreeMap<u64, NodeAddresses> =
+            self.learned().iter().map(|(node, addresses)| (node.0, addresses.clone())).collect();
         let kept = serde_json::to_vec_pretty(&content)
             .map_err(std::io::Error::from)
             .and_then(|bytes| disk::replace(file, &bytes));
@@ -457,7 +458,7 @@ impl AddressBook {
         }
     }
 
-    fn learned(&self) -> MutexGuard<'_, BTreeMap<NodeId, Place>> {
+    fn learned(&self) -> MutexGuard<'_, BTreeMap<NodeId, NodeAddresses>> {
         lock(&self.0.learned)
     }
 }
@@ -470,19 +471,19 @@ mod tests {
         Some(address.into())
     }
 
-    fn place(peer: &str, client: &str, boot: u64) -> Place {
-        Place { peer: some(peer), client: some(client), boot, ..Place::default() }
+    fn addresses(peer: &str, client: &str, boot: u64) -> NodeAddresses {
+        NodeAddresses { peer: some(peer), client: some(client), boot, ..NodeAddresses::default() }
     }
 
     #[test]
     fn the_latest_announcement_of_a_node_wins() {
         let book = AddressBook::new(Mine::default(), PeerAddresses::default());
-        book.learn_hearsay(NodeId(3), place("second:1", "second:2", 2));
-        book.learn_of_itself(NodeId(3), place("first:1", "first:2", 1));
+        book.learn_hearsay(NodeId(3), addresses("second:1", "second:2", 2));
+        book.learn_of_itself(NodeId(3), addresses("first:1", "first:2", 1));
         assert_eq!(book.client(NodeId(3)), some("second:2"), "it came over an old connection");
-        book.learn_hearsay(NodeId(3), place("first:1", "first:2", 1));
+        book.learn_hearsay(NodeId(3), addresses("first:1", "first:2", 1));
         assert_eq!(book.client(NodeId(3)), some("second:2"));
-        book.learn_of_itself(NodeId(3), place("third:1", "third:2", 3));
+        book.learn_of_itself(NodeId(3), addresses("third:1", "third:2", 3));
         assert_eq!((book.peer(NodeId(3)), book.client(NodeId(3))), (some("third:1"), some("third:2")));
         book.suggest(NodeId(3), some("wrong:1"));
         assert_eq!(book.peer(NodeId(3)), some("third:1"));
@@ -494,30 +495,29 @@ mod tests {
     fn earlier_addresses_are_kept_as_alternatives() {
         let book = AddressBook::new(Mine::default(), PeerAddresses::default());
         for (boot, address) in (1..).zip(["a:1", "b:1", "c:1", "d:1", "b:1", "b:1"]) {
-            book.learn_of_itself(NodeId(3), place(address, "client:1", boot));
+            book.learn_of_itself(NodeId(3), addresses(address, "client:1", boot));
         }
-        assert_eq!(book.places(NodeId(3)), ["b:1", "d:1", "c:1"]);
-        assert_eq!(book.places(NodeId(4)), [""; 0]);
+        assert_eq!(book.peer_addresses(NodeId(3)), ["b:1", "d:1", "c:1"]);
+        assert_eq!(book.peer_addresses(NodeId(4)), [""; 0]);
     }
 
     #[test]
     fn only_a_node_that_was_elsewhere_has_moved() {
-        let patience = Duration::from_secs(30);
+        let timeout = Duration::from_secs(30);
         let known = [(1, "one:1".to_owned())].into();
-        let book = AddressBook::new(Mine::default(), PeerAddresses { known, template: None, patience });
-        let moved =
-            |node, said| book.moved_from(NodeId(node), said).map(|moved| (moved.from, moved.patience));
+        let book = AddressBook::new(Mine::default(), PeerAddresses { known, template: None, timeout });
+        let moved = |node, said| book.moved_from(NodeId(node), said).map(|moved| (moved.from, moved.timeout));
         assert_eq!(moved(1, "one:1"), None);
-        assert_eq!(moved(1, "else:1"), Some(("one:1".into(), patience / 3)), "the configured address counts");
+        assert_eq!(moved(1, "else:1"), Some(("one:1".into(), timeout / 3)), "the configured address counts");
         assert_eq!(moved(2, "two:1"), None);
         book.learn(NodeId(2), some("admin:1"), None);
         assert_eq!(moved(2, "two:1"), None, "administrators may use another name for it");
-        book.learn_of_itself(NodeId(2), place("two:1", "two:2", 1));
+        book.learn_of_itself(NodeId(2), addresses("two:1", "two:2", 1));
         assert_eq!(moved(2, "two:1"), None);
         assert_eq!(moved(2, ""), None);
-        assert_eq!(moved(2, "new:1"), Some(("two:1".into(), patience)));
-        assert_eq!(moved(2, "admin:1"), Some(("two:1".into(), patience / 3)), "it was there before");
-        assert!(!book.is_gone(NodeId(2), patience));
+        assert_eq!(moved(2, "new:1"), Some(("two:1".into(), timeout)));
+        assert_eq!(moved(2, "admin:1"), Some(("two:1".into(), timeout / 3)), "it was there before");
+        assert!(!book.is_gone(NodeId(2), timeout));
         assert!(book.is_gone(NodeId(2), Duration::ZERO));
     }
 
@@ -526,11 +526,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let open =
             || AddressBook::kept_in(folder.path().join("a.json"), Mine::default(), PeerAddresses::default());
-        open().learn_of_itself(NodeId(3), place("three:1", "three:2", 1));
+        open().learn_of_itself(NodeId(3), addresses("three:1", "three:2", 1));
         let book = open();
         assert_eq!((book.client(NodeId(3)), book.client_now(NodeId(3))), (some("three:2"), None));
         book.meet(NodeId(3), Boot { counter: 2, nonce: 1 }, some("new:2"), None);
-        book.learn_hearsay(NodeId(3), place("else:1", "else:2", 9));
+        book.learn_hearsay(NodeId(3), addresses("else:1", "else:2", 9));
         assert_eq!(book.client_now(NodeId(3)), some("new:2"));
     }
 
@@ -555,7 +555,7 @@ mod tests {
         open().learn(NodeId(3), some("three:1"), None);
         let book = open();
         assert_eq!(book.peer(NodeId(3)), some("three:1"));
-        book.learn_hearsay(NodeId(3), place("old:1", "three:2", 0));
+        book.learn_hearsay(NodeId(3), addresses("old:1", "three:2", 0));
         book.learn(NodeId(4), some(&"x".repeat(MAX_BYTES + 1)), None);
         let book = open();
         assert_eq!((book.peer(NodeId(3)), book.client(NodeId(3))), (some("three:1"), some("three:2")));

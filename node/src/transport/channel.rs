@@ -111,10 +111,10 @@ fn connector(
 async fn reach(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
     let named = pin!(TcpStream::connect(address));
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    let Some(place) = seen.zip(port) else { return named.await };
+    let Some(target) = seen.zip(port) else { return named.await };
     let seen = pin!(async {
         sleep(HEAD_START).await;
-        TcpStream::connect(place).await
+        TcpStream::connect(target).await
     });
     match select(named, seen).await {
         Either::Left((Err(error), seen)) => seen.await.map_err(|_| error),

@@ -1,6 +1,6 @@
 //! Finds out quickly that a peer is down, so that the store need not wait for an election timeout.
 //!
-//! If the stream from a peer ends or falls silent, the peer is asked whether it is there. The answer does not involve
+//! If the stream from a peer ends or falls silent, the peer is asked whether it is there. The response does not involve
 //! its store or its disk, so a peer that is only busy is not taken for down. A wrong verdict costs at most an election.
 
 use std::error::Error;
@@ -21,7 +21,7 @@ use crate::store_loop::Handle;
 /// Time is counted in ticks, of which an election timeout has this many. So a pause of this process is just one tick.
 const TICKS: u32 = 20;
 /// A peer is asked after this many ticks of silence, and has as many again to answer.
-const PATIENCE: u32 = 6;
+const SILENT_TICKS: u32 = 6;
 
 /// Watches the streams from peers; cheap to clone.
 #[derive(Clone)]
@@ -91,10 +91,10 @@ impl FailureDetector {
                 (silence, is_reported) = (0, false);
                 self.book.report_up(node);
             } else {
-                silence = PATIENCE.min(silence + 1);
+                silence = SILENT_TICKS.min(silence + 1);
             }
-            if (has_ended || silence == PATIENCE) && !is_reported && self.is_missed(node) {
-                let found = self.probe(node, 2 * PATIENCE - silence).await;
+            if (has_ended || silence == SILENT_TICKS) && !is_reported && self.is_missed(node) {
+                let found = self.probe(node, 2 * SILENT_TICKS - silence).await;
                 is_reported = found != Probe::Answered && steps() == seen;
                 silence = 0;
                 if is_reported {
@@ -142,7 +142,7 @@ impl FailureDetector {
             Err(error) if is_refusal(&error) => Probe::Refused,
             Err(_) => Probe::Unanswered,
             Ok(channel) => match ClusterClient::new(channel).get_cluster(GetClusterRequest {}).await {
-                // Only errors of the connection have a source. Any other one is an answer.
+                // Only errors of the connection have a source. Any other one is a response.
                 Err(status) if status.source().is_some() => Probe::Unanswered,
                 Ok(_) | Err(_) => Probe::Answered,
             },
@@ -152,7 +152,8 @@ impl FailureDetector {
     async fn report(&self, node: NodeId, found: Probe) {
         tracing::info!(%node, ?found, "a peer seems to be down");
         // Messages may also arrive on a newer stream, or through another member.
-        let unless_heard_within = if found == Probe::Refused { Duration::ZERO } else { self.tick * PATIENCE };
+        let unless_heard_within =
+            if found == Probe::Refused { Duration::ZERO } else { self.tick * SILENT_TICKS };
         self.book.report_down(node);
         if self.failover == Failover::Early {
             self.handle.suspect(node, unless_heard_within).await;

@@ -32,7 +32,7 @@ const UNDER_WAY_TO_ONE: usize = 32;
 const TAKEN: usize = 512;
 /// The timeout of a request, after which the piece can be requested again. The disk of the peer or the network may be
 /// slow, and with the lowest rate limit, all pieces in flight take about 20 s.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A request for a piece.
 #[derive(Debug)]
@@ -63,10 +63,10 @@ pub(super) async fn run(
     loop {
         tokio::select! {
             biased;
-            Some((piece, reply)) = taken.next() => {
+            Some((piece, response)) = taken.next() => {
                 asked.remove(&piece);
-                match reply {
-                    Some(reply) => handle.chunk_reply(piece.0, reply),
+                match response {
+                    Some(response) => handle.chunk_response(piece.0, response),
                     None => counters.failed_fetches.add(1),
                 }
             }
@@ -124,8 +124,8 @@ async fn call_in_turn(
     request: ChunkRequest,
 ) -> Option<ChunkResponse> {
     let turn = async { (source.turns.acquire().await, all.acquire().await) };
-    let _turn = timeout(PATIENCE, turn).await.ok()?;
-    timeout(PATIENCE, call(source.channel, question, request)).await.ok()?
+    let _turn = timeout(TIMEOUT, turn).await.ok()?;
+    timeout(TIMEOUT, call(source.channel, question, request)).await.ok()?
 }
 
 async fn call(channel: Channel, question: FetchRequest, request: ChunkRequest) -> Option<ChunkResponse> {

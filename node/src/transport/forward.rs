@@ -24,7 +24,7 @@ use tonic::metadata::MetadataValue;
 use super::{AddressBook, Encrypt, channel, lock};
 use crate::api::Method;
 use crate::config::PEER_MESSAGE_BYTES;
-use crate::net::{Room, parts_of};
+use crate::net::{MemoryBudget, parts_of};
 use crate::{errors, hex};
 
 /// The maximum number of requests in progress to one leader.
@@ -44,16 +44,16 @@ const IDLE: Duration = Duration::from_secs(60);
 /// When a client may try again after a refusal, in milliseconds.
 const RETRY_MILLIS: u64 = 50;
 
-/// Called with the answer.
+/// Called with the response.
 type Then = Box<dyn FnOnce(BatchResult) + Send>;
 
-/// Forwards requests; cheap to clone. Answers arrive on the runtime of the caller.
+/// Forwards requests; cheap to clone. Responses arrive on the runtime of the caller.
 #[derive(Clone)]
 pub struct Forwarder {
     book: AddressBook,
     cluster: Arc<dyn Fn() -> ClusterId + Send + Sync>,
     default_deadline: Duration,
-    room: Room,
+    budget: MemoryBudget,
     /// Returns the node through which a leader is reached, if its link is cut.
     detour: Arc<dyn Fn(NodeId) -> Option<NodeId> + Send + Sync>,
     links: Arc<Mutex<HashMap<Hop, Arc<Link>>>>,
@@ -69,7 +69,7 @@ struct Hop {
 
 /// The stream to one leader.
 struct Link {
-    /// Once this has changed, new requests take a new stream. This one only waits for its answers.
+    /// Once this has changed, new requests take a new stream. This one only waits for its responses.
     reconnects: watch::Receiver<()>,
     state: Mutex<State>,
     /// Notified when the queue is filled, and when the link is closed.
@@ -102,7 +102,7 @@ impl Waiting {
         (self.then)(BatchResult { id: self.id, result: Some(Outcome::Error(error)) });
     }
 
-    /// Reports that there will be no answer.
+    /// Reports that there will be no response.
     fn lose(self) {
         if self.sent && self.changes {
             let message = "the leader was lost while it had the write, which may still take effect: ask for its \
@@ -116,17 +116,17 @@ impl Waiting {
 
 impl Forwarder {
     /// Creates a forwarder that finds leaders in `book`, in the cluster that `cluster` returns. Requests without a
-    /// deadline get the default one. Requests that wait to be sent take memory from `room`, which other forwarders
+    /// deadline get the default one. Requests that wait to be sent take memory from `budget`, which other forwarders
     /// share.
     #[must_use]
     pub fn new(
         book: AddressBook,
         cluster: impl Fn() -> ClusterId + Send + Sync + 'static,
         default_deadline: Duration,
-        room: Room,
+        budget: MemoryBudget,
     ) -> Self {
         let (cluster, detour) = (Arc::new(cluster), Arc::new(|_| None));
-        Self { book, cluster, default_deadline, room, detour, links: Arc::default() }
+        Self { book, cluster, default_deadline, budget, detour, links: Arc::default() }
     }
 
     /// Sends the requests for a leader through the node that `detour` returns for it, if any.
@@ -135,7 +135,7 @@ impl Forwarder {
         Self { detour: Arc::new(detour), ..self }
     }
 
-    /// Forwards `item` to `leader`, at most once. `then` is called with the answer, which has the id of the item.
+    /// Forwards `item` to `leader`, at most once. `then` is called with the response, which has the id of the item.
     /// Must be called on the runtime of the caller.
     pub fn forward(
         &self,
@@ -145,13 +145,13 @@ impl Forwarder {
         then: impl FnOnce(BatchResult) + Send + 'static,
     ) {
         let changes = item.request.as_ref().is_none_or(|request| Method::of(request).is_write());
-        let patience = match item.deadline_millis {
+        let timeout = match item.deadline_millis {
             0 => self.default_deadline,
             millis => Duration::from_millis(millis.into()),
         };
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         let waiting = Waiting { id: item.id, then: Box::new(then), deadline, sent: false, changes };
-        self.link(leader).push(item, caller.to_string(), waiting, &self.room);
+        self.link(leader).push(item, caller.to_string(), waiting, &self.budget);
     }
 
     /// Returns the stream to a leader, and opens it if necessary.
@@ -196,7 +196,7 @@ fn most_under_way(item: &BatchItem) -> usize {
 }
 
 impl Link {
-    fn push(&self, mut item: BatchItem, caller: String, waiting: Waiting, room: &Room) {
+    fn push(&self, mut item: BatchItem, caller: String, waiting: Waiting, budget: &MemoryBudget) {
         let size = item.encoded_len() + caller.len();
         if size > PEER_MESSAGE_BYTES - AROUND {
             let (size, limit) = (size as u64, (PEER_MESSAGE_BYTES - AROUND) as u64);
@@ -209,7 +209,7 @@ impl Link {
             return waiting.lose();
         }
         let is_full = state.waiting.len() >= most_under_way(&item);
-        let Some(place) = room.try_take(size + parts_of(&item)).filter(|_| !is_full) else {
+        let Some(permit) = budget.try_take(size + parts_of(&item)).filter(|_| !is_full) else {
             drop(state);
             let busy = Busy { retry_after_millis: RETRY_MILLIS };
             return waiting.end(Kind::Busy(busy), "too many requests are being forwarded to the leader");
@@ -218,7 +218,7 @@ impl Link {
         item.id = state.last;
         state.waiting.insert(item.id, waiting);
         let wake = state.queue.is_empty();
-        state.queue.push_back((item, caller, place));
+        state.queue.push_back((item, caller, permit));
         drop(state);
         if wake {
             self.changed.notify_one();
@@ -289,11 +289,11 @@ impl State {
     /// Takes as many items as fit into a batch, but at least one if there is any. `None` if the link is closed.
     fn take(&mut self) -> Option<ForwardRequest> {
         let (mut items, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
-        while let Some((.., place)) = self.queue.front()
-            && (items.is_empty() || bytes + place.num_permits() <= BATCH_BYTES)
-            && let Some((item, caller, place)) = self.queue.pop_front()
+        while let Some((.., permit)) = self.queue.front()
+            && (items.is_empty() || bytes + permit.num_permits() <= BATCH_BYTES)
+            && let Some((item, caller, permit)) = self.queue.pop_front()
         {
-            bytes += place.num_permits();
+            bytes += permit.num_permits();
             if let Some(waiting) = self.waiting.get_mut(&item.id) {
                 waiting.sent = true;
             }

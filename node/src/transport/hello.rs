@@ -4,7 +4,7 @@ use proto::peer::v1::{Hello, NodeAddress};
 use raft::{Boot, ClusterId, DiskId, Header, NodeId, Peer, Target};
 
 use super::AddressBook;
-use super::address_book::Place;
+use super::address_book::NodeAddresses;
 use crate::hex;
 
 /// The maximum number of addresses that are taken from one hello.
@@ -29,11 +29,11 @@ pub(super) fn write(header: &Header, book: &AddressBook) -> Hello {
 /// Returns all addresses that `header`'s sender knows.
 pub(super) fn addresses(header: &Header, book: &AddressBook) -> Vec<NodeAddress> {
     let Peer { node: me, boot, .. } = header.from;
-    let of = |(node, place): (NodeId, Place)| NodeAddress {
+    let of = |(node, addresses): (NodeId, NodeAddresses)| NodeAddress {
         node: node.0,
-        peer_address: place.peer.unwrap_or_default(),
-        client_address: place.client.unwrap_or_default(),
-        boot_counter: place.boot,
+        peer_address: addresses.peer.unwrap_or_default(),
+        client_address: addresses.client.unwrap_or_default(),
+        boot_counter: addresses.boot,
         etcd_address: book.mine().etcd.clone().filter(|_| node == me).unwrap_or_default(),
     };
     book.all(me, boot.counter).into_iter().map(of).collect()
@@ -56,11 +56,14 @@ pub(super) fn learn(addresses: &[NodeAddress], from: &Peer, book: &AddressBook) 
             book.meet(from.node, from.boot, client.clone(), said(&address.etcd_address));
             book.learn_of_itself(
                 from.node,
-                Place { peer, client, boot: from.boot.counter, ..Place::default() },
+                NodeAddresses { peer, client, boot: from.boot.counter, ..NodeAddresses::default() },
             );
         } else {
             let boot = address.boot_counter;
-            book.learn_hearsay(NodeId(address.node), Place { peer, client, boot, ..Place::default() });
+            book.learn_hearsay(
+                NodeId(address.node),
+                NodeAddresses { peer, client, boot, ..NodeAddresses::default() },
+            );
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::store_loop::{Handle, Summary};
 /// How long to wait before trying members again that were not reached.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The timeout of an introduction.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Introduces the node of `handle` until it stops.
 pub async fn introduce(handle: Handle, book: AddressBook, counters: Arc<TransportCounters>) {
@@ -68,13 +68,13 @@ fn headers(summary: &Summary) -> Vec<Header> {
 
 /// Introduces this node to one member. Returns whether it was reached.
 async fn tell(header: &Header, book: &AddressBook, counters: &TransportCounters) -> bool {
-    for address in book.places(header.to.node) {
+    for address in book.peer_addresses(header.to.node) {
         let telling = async {
             let channel = channel::connect(&address, header.to.node, book, Encrypt::ByPolicy).await.ok()?;
             let frame = RaftFrame { hello: Some(hello::write(header, book)), ..RaftFrame::default() };
             Some(RaftClient::new(channel).send(stream::iter([frame])).await)
         };
-        match timeout(PATIENCE, telling).await {
+        match timeout(TIMEOUT, telling).await {
             Ok(Some(Ok(_))) => return true,
             Ok(Some(Err(refused))) => peer::note_refusal(header, &address, &refused, book, counters),
             Ok(None) | Err(_) => {}

@@ -8,6 +8,7 @@
 //! ```
 
 mod address_book;
+mod address_check;
 mod channel;
 mod failure_detector;
 mod fetch;
@@ -18,7 +19,6 @@ mod peer;
 mod raft_service;
 mod senders;
 mod snapshot_service;
-mod whereabouts;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -137,18 +137,18 @@ pub(super) async fn run(queue: Arc<Queue>, book: AddressBook, counters: Arc<Tran
     let mut failures = 0;
     while let Some(header) = queue.peek().await {
         let node = header.to.node;
-        let places = book.places(node);
+        let peer_addresses = book.peer_addresses(node);
         // If an address does not answer, the one before it is tried.
-        let address = places.get(failures % places.len().max(1)).map(String::as_str);
+        let address = peer_addresses.get(failures % peer_addresses.len().max(1)).map(String::as_str);
         // A member that is behind may still require TLS after the cluster has turned it off.
         let gate = book.guard().gate();
         let may_require_tls = gate.standing.is_certified && gate.rules.version() > 0;
-        let is_second_try = failures / places.len().max(1) % 2 == 1;
+        let is_second_try = failures / peer_addresses.len().max(1) % 2 == 1;
         let encrypt = if may_require_tls && is_second_try { Encrypt::Always } else { Encrypt::ByPolicy };
         let (begun, reconnects) = (Instant::now(), book.guard().reconnects());
         let moved = tokio::select! {
             biased;
-            () = book.moved(node, &places) => true,
+            () = book.moved(node, &peer_addresses) => true,
             () = deliver(&queue, &header, address, encrypt, &book, &counters) => {
                 reconnects.has_changed().unwrap_or_default()
             }
@@ -159,7 +159,7 @@ pub(super) async fn run(queue: Arc<Queue>, book: AddressBook, counters: Arc<Tran
         }
         // Jitter prevents nodes that failed together from returning together. A peer that has moved is tried at once.
         let pause = back_off.mul_f64(rand::rng().random_range(0.5..1.0));
-        if !moved && timeout(pause, book.moved(node, &places)).await.is_err() {
+        if !moved && timeout(pause, book.moved(node, &peer_addresses)).await.is_err() {
             back_off = (back_off * 2).min(BACK_OFF.1);
         }
     }

@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::failure_detector::FailureDetector;
 use super::senders::TransportCounters;
-use super::{AddressBook, hello, whereabouts};
+use super::{AddressBook, address_check, hello};
 use crate::config::Config;
 use crate::errors::not_admitted;
 use crate::guard::Call;
@@ -64,7 +64,7 @@ impl RaftService {
 
     /// Checks that no other process speaks for the same node, and learns the addresses in the hello.
     async fn meet(&self, header: &Header, hello: &Hello) -> Result<(), Status> {
-        whereabouts::check(header, hello, &self.book).await?;
+        address_check::check(header, hello, &self.book).await?;
         hello::learn(&hello.addresses, &header.from, &self.book);
         Ok(())
     }

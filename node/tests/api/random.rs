@@ -172,8 +172,8 @@ async fn every_random_item_gets_one_answer_and_the_node_survives() {
             });
             messages.push(items.collect());
         }
-        let (answers, _) = batches(&mut kv, messages).await;
-        assert!(answers.keys().copied().eq(0..500), "seed {seed}");
+        let (responses, _) = batches(&mut kv, messages).await;
+        assert!(responses.keys().copied().eq(0..500), "seed {seed}");
     }
     // Claims come last, because writes would wait for each of them to expire.
     let mut maker = Maker(StdRng::seed_from_u64(0));

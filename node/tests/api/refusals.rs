@@ -122,8 +122,9 @@ async fn without_a_majority_writes_time_out_until_the_leader_steps_down() {
     let mut kv = cluster.node(leader).kv();
     // The leader has not noticed yet.
     let request = Some(ProtoRequest::Put(put("key", "1")));
-    let (answers, _) = batches(&mut kv, vec![vec![BatchItem { id: 7, deadline_millis: 300, request }]]).await;
-    let Some(ProtoResult::Error(error)) = answers.get(&7) else { panic!("{answers:?}") };
+    let (responses, _) =
+        batches(&mut kv, vec![vec![BatchItem { id: 7, deadline_millis: 300, request }]]).await;
+    let Some(ProtoResult::Error(error)) = responses.get(&7) else { panic!("{responses:?}") };
     assert!(matches!(error.kind, Some(Kind::DeadlineExceeded(_))), "{error:?}");
     let noticed = testing::wait_until("the leader notices", async || {
         let mut request = tonic::Request::new(get("key"));
@@ -174,9 +175,9 @@ impl Raw {
         let head = http::Request::post(format!("http://node/{path}"))
             .header("content-type", "application/grpc")
             .header("grpc-timeout", timeout);
-        let (answer, mut body) = self.sender.send_request(head.body(()).unwrap(), false).unwrap();
+        let (response, mut body) = self.sender.send_request(head.body(()).unwrap(), false).unwrap();
         body.send_data(sent.into(), ends).unwrap();
-        (answer, body)
+        (response, body)
     }
 }
 
@@ -205,10 +206,10 @@ fn framed(message: &impl Message) -> Bytes {
     [&[0], &length[..], &message.encode_to_vec()].concat().into()
 }
 
-/// Waits for the head of the answer to a call.
-async fn answered(answer: ResponseFuture) -> http::Response<h2::RecvStream> {
-    let patience = Duration::from_secs(10);
-    tokio::time::timeout(patience, answer)
+/// Waits for the head of the response to a call.
+async fn answered(response: ResponseFuture) -> http::Response<h2::RecvStream> {
+    let timeout = Duration::from_secs(10);
+    tokio::time::timeout(timeout, response)
         .await
         .expect("the call should be answered in time")
         .expect("the connection should stay open")
@@ -219,15 +220,15 @@ async fn many_small_messages_on_a_stream_do_not_close_its_connection() {
     let cluster = Cluster::start(1, Options::default()).await;
     let mut raw = Raw::connect(&cluster).await;
     let message = |id| framed(&BatchRequest { items: vec![item(id, ProtoRequest::Get(get("k")))] });
-    let (answer, mut requests) = raw.call("Batch", message(0), false);
+    let (response, mut requests) = raw.call("Batch", message(0), false);
     // Each message is a frame of its own, as from a client in Go.
     (1..20_000).for_each(|id| requests.send_data(message(id), id == 19_999).unwrap());
-    let mut answers = answered(answer).await.into_body();
+    let mut responses = answered(response).await.into_body();
     let mut read = 0;
-    while let Some(part) = answers.data().await {
+    while let Some(part) = responses.data().await {
         let part = part.unwrap();
         read += part.len();
-        answers.flow_control().release_capacity(part.len()).unwrap();
+        responses.flow_control().release_capacity(part.len()).unwrap();
     }
     assert!(read > 20_000, "{read}");
 }
@@ -238,13 +239,13 @@ async fn an_unread_stream_does_not_block_other_calls_on_its_connection() {
     kv.put(put("large", &"v".repeat(1 << 20))).await.unwrap();
     let mut raw = Raw::connect(&cluster).await;
     let message = |id| framed(&BatchRequest { items: vec![item(id, ProtoRequest::Get(get("large")))] });
-    let (answer, mut requests) = raw.call("Batch", message(0), false);
+    let (response, mut requests) = raw.call("Batch", message(0), false);
     // More than the node reads ahead.
     (1..10_000).for_each(|id| requests.send_data(message(id), false).unwrap());
-    let _unread = answered(answer).await;
+    let _unread = answered(response).await;
     for _ in 0..10 {
-        let (answer, _) = raw.call("Put", framed(&put("small", &"v".repeat(10_000))), true);
-        assert!(answered(answer).await.headers().get("grpc-status").is_none_or(|status| status == "0"));
+        let (response, _) = raw.call("Put", framed(&put("small", &"v".repeat(10_000))), true);
+        assert!(answered(response).await.headers().get("grpc-status").is_none_or(|status| status == "0"));
     }
 }
 
@@ -253,13 +254,13 @@ async fn idle_readers_take_no_memory_from_others() {
     let (cluster, mut kv) = one().await;
     kv.put(put("large", &"v".repeat(1 << 20))).await.unwrap();
     let mut raw = Raw::connect(&cluster).await;
-    // A node with 256 MiB of memory has 8 MiB for unread answers.
+    // A node with 256 MiB of memory has 8 MiB for unread responses.
     let mut response_memory = Vec::new();
     let refused = testing::wait_until("its share is full", async || {
-        let (answer, _) = raw.call("Get", framed(&get("large")), true);
-        let answer = answered(answer).await;
-        let refused = answer.headers().get("grpc-status").cloned();
-        response_memory.push(answer);
+        let (response, _) = raw.call("Get", framed(&get("large")), true);
+        let response = answered(response).await;
+        let refused = response.headers().get("grpc-status").cloned();
+        response_memory.push(response);
         refused
     })
     .await;
@@ -288,9 +289,9 @@ async fn calls_that_were_cancelled_during_a_pause_do_not_close_their_connection(
         call.send_reset(h2::Reason::CANCEL);
         tokio::task::yield_now().await;
     }
-    let (answer, _) = raw.call("Put", framed(&put("k", "v")), true);
+    let (response, _) = raw.call("Put", framed(&put("k", "v")), true);
     cluster.node(1).signal(Signal::CONT);
-    assert_eq!(answered(answer).await.headers().get("grpc-status"), None);
+    assert_eq!(answered(response).await.headers().get("grpc-status"), None);
 }
 
 #[tokio::test]
@@ -301,8 +302,8 @@ async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
         .await;
     let mut raw = Raw::connect(&cluster).await;
     let mut expired = async |method, message, ends| {
-        let (answer, _open) = raw.call_within("400m", &format!("kvcluster.v1.Kv/{method}"), message, ends);
-        let status = Status::from_header_map(answered(answer).await.headers())?;
+        let (response, _open) = raw.call_within("400m", &format!("kvcluster.v1.Kv/{method}"), message, ends);
+        let status = Status::from_header_map(answered(response).await.headers())?;
         assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
         assert!(matches!(kind(&status), Kind::DeadlineExceeded(_)), "{status:?}");
         Some(status.message().contains("may still take effect"))
@@ -317,8 +318,8 @@ async fn an_expired_deadline_has_its_detail_and_warns_only_of_writes() {
     assert!(!testing::wait_until("the lease has ended", read).await);
     let request = Some(ProtoRequest::Get(get("k")));
     let item = BatchItem { id: 7, deadline_millis: 100, request };
-    let (answers, _) = batches(&mut cluster.node(1).kv(), vec![vec![item]]).await;
-    let Some(ProtoResult::Error(error)) = answers.get(&7) else { panic!("{answers:?}") };
+    let (responses, _) = batches(&mut cluster.node(1).kv(), vec![vec![item]]).await;
+    let Some(ProtoResult::Error(error)) = responses.get(&7) else { panic!("{responses:?}") };
     assert!(!error.message.contains("write"), "{error:?}");
 }
 
@@ -331,8 +332,9 @@ async fn an_expired_deadline_warns_of_administrative_changes() {
     let leader = cluster.leader().await;
     let mut raw = Raw::connect_to(cluster.node(leader.node).peer_address()).await;
     let mut warns = async |method, message, ends| {
-        let (answer, _open) = raw.call_within("400m", &format!("kvcluster.admin.v1.{method}"), message, ends);
-        let status = Status::from_header_map(answered(answer).await.headers()).unwrap();
+        let (response, _open) =
+            raw.call_within("400m", &format!("kvcluster.admin.v1.{method}"), message, ends);
+        let status = Status::from_header_map(answered(response).await.headers()).unwrap();
         assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
         status.message().contains("may still take effect")
     };

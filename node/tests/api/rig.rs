@@ -87,20 +87,20 @@ pub fn item(id: u64, request: ProtoRequest) -> BatchItem {
     BatchItem { id, deadline_millis: 0, request: Some(request) }
 }
 
-/// Sends messages on one stream. Returns the answers by id, and the number of messages that contained them. Each id
-/// must have exactly one answer.
+/// Sends messages on one stream. Returns the responses by id, and the number of messages that contained them. Each id
+/// must have exactly one response.
 pub async fn batches(
     kv: &mut KvClient<Channel>,
     messages: Vec<Vec<BatchItem>>,
 ) -> (BTreeMap<u64, ProtoResult>, usize) {
     let messages = messages.into_iter().map(|items| BatchRequest { items });
     let mut stream = kv.batch(iter(messages)).await.unwrap().into_inner();
-    let (mut answers, mut count) = (BTreeMap::new(), 0);
+    let (mut responses, mut count) = (BTreeMap::new(), 0);
     while let Some(BatchResponse { results }) = stream.message().await.unwrap() {
         count += 1;
         for BatchResult { id, result } in results {
-            assert!(answers.insert(id, result.unwrap()).is_none(), "two answers to {id}");
+            assert!(responses.insert(id, result.unwrap()).is_none(), "two answers to {id}");
         }
     }
-    (answers, count)
+    (responses, count)
 }

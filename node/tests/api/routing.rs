@@ -30,9 +30,9 @@ async fn every_node_serves_every_request_and_names_the_leader() {
         kv.open_session(OpenSessionRequest::default()).await.unwrap();
         let items =
             (0..500).map(|id| item(id, ProtoRequest::Put(put(&format!("{key} {id}"), "1")))).collect();
-        let (answers, _) = batches(&mut kv, vec![items]).await;
-        assert!(answers.values().all(|told| matches!(told, ProtoResult::Put(_))), "{answers:?}");
-        assert_eq!(answers.len(), 500);
+        let (responses, _) = batches(&mut kv, vec![items]).await;
+        assert!(responses.values().all(|told| matches!(told, ProtoResult::Put(_))), "{responses:?}");
+        assert_eq!(responses.len(), 500);
 
         let address = format!("http://{}", cluster.node(node).client_address());
         let mut view = ClusterClient::connect(address).await.unwrap();
@@ -100,11 +100,11 @@ async fn a_forwarded_write_is_not_forwarded_again() {
         assert_eq!(refused.code(), tonic::Code::FailedPrecondition, "{refused:?}");
     }
     let meant = batch(Some(format!("{cluster_id}/{follower}")));
-    let mut answers = forward.batch(meant).await.unwrap().into_inner();
-    let answer = answers.message().await.unwrap().unwrap().results.remove(0);
-    let Some(ProtoResult::Error(error)) = answer.result else { panic!("{answer:?}") };
+    let mut responses = forward.batch(meant).await.unwrap().into_inner();
+    let response = responses.message().await.unwrap().unwrap().results.remove(0);
+    let Some(ProtoResult::Error(error)) = response.result else { panic!("{response:?}") };
     let Some(Kind::NotLeader(other)) = error.kind else { panic!("{error:?}") };
     let expected = cluster.node(leader).client_address().to_string();
     assert_eq!((other.leader_node, other.leader_address), (leader, expected));
-    assert_eq!(answers.message().await.unwrap(), None);
+    assert_eq!(responses.message().await.unwrap(), None);
 }

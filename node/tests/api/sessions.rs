@@ -118,10 +118,10 @@ async fn a_repeated_write_is_executed_once_and_gets_the_same_answer() {
 
     let mut first = put("key", "1");
     first.attempt = attempt(1, 1, false);
-    let answer = kv.put(first.clone()).await.unwrap().into_inner();
+    let response = kv.put(first.clone()).await.unwrap().into_inner();
     let between = kv.put(put("key", "2")).await.unwrap().into_inner();
     first.attempt = attempt(1, 1, true);
-    assert_eq!(kv.put(first.clone()).await.unwrap().into_inner(), answer);
+    assert_eq!(kv.put(first.clone()).await.unwrap().into_inner(), response);
     let got = kv.get(get("key")).await.unwrap().into_inner().value.unwrap();
     assert_eq!((got.version, &got.value[..]), (between.timestamp, &b"2"[..]), "it was not executed again");
 

@@ -49,9 +49,9 @@ async fn reflection_lists_the_services_of_this_port() {
     let mut client = ServerReflectionClient::new(channel(cluster.node(1)));
     let message_request = Some(MessageRequest::ListServices(String::new()));
     let request = once(ServerReflectionRequest { host: String::new(), message_request });
-    let mut answers = client.server_reflection_info(request).await.unwrap().into_inner();
-    let answer = answers.message().await.unwrap().unwrap().message_response;
-    let Some(MessageResponse::ListServicesResponse(list)) = answer else { panic!("{answer:?}") };
+    let mut responses = client.server_reflection_info(request).await.unwrap().into_inner();
+    let response = responses.message().await.unwrap().unwrap().message_response;
+    let Some(MessageResponse::ListServicesResponse(list)) = response else { panic!("{response:?}") };
     let names: Vec<_> = list.service.into_iter().map(|service| service.name).collect();
     for name in ["kvcluster.v1.Kv", "kvcluster.v1.Cluster", "grpc.health.v1.Health"] {
         assert!(names.iter().any(|listed| listed == name), "{names:?}");

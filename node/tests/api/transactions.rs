@@ -1,7 +1,7 @@
 //! Transactions over plain gRPC, through every node.
 
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as ItemResult;
 use proto::v1::condition::Test;
 use proto::v1::consistency::Level;
 use proto::v1::*;
@@ -39,9 +39,9 @@ async fn a_commit_succeeds_or_names_the_key_that_changed(cluster: &Cluster) {
         let failure = kv.write(commit(early)).await.unwrap().into_inner().failure.unwrap();
         assert_eq!(failure.conflict, Some(Conflict { key: key.into(), version }));
 
-        let (answers, _) =
+        let (responses, _) =
             batches(&mut kv, vec![vec![item(1, Request::Begin(BeginRequest::default()))]]).await;
-        let Answer::Begin(late) = &answers[&1] else { panic!("{answers:?}") };
+        let ItemResult::Begin(late) = &responses[&1] else { panic!("{responses:?}") };
         let committed = kv.write(commit(late.timestamp)).await.unwrap().into_inner();
         assert_eq!(committed.failure, None);
         for key in ["a", "z"] {

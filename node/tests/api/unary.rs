@@ -64,10 +64,10 @@ async fn a_failed_condition_returns_the_current_value() {
         (Test::Version(0), false),
     ] {
         let request = put_if("key", "1", test.clone());
-        let answer = kv.conditional_put(request).await.unwrap().into_inner();
-        assert_eq!(answer.failure.is_none(), holds, "{test:?}");
+        let response = kv.conditional_put(request).await.unwrap().into_inner();
+        assert_eq!(response.failure.is_none(), holds, "{test:?}");
     }
-    // If several conditions fail, the answer names the first one.
+    // If several conditions fail, the response names the first one.
     let conditions = vec![
         condition("key", Test::Exists(true)),
         condition("none", Test::Version(0)),

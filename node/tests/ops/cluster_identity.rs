@@ -190,12 +190,12 @@ async fn a_removed_node_serves_no_requests_and_says_how_to_reuse_its_machine() {
     let everything = DeleteRangeRequest::default();
     let endpoint = format!("http://{}", node.client_address());
     let mut discovery = ClusterClient::connect(endpoint).await.unwrap();
-    for answer in [
+    for response in [
         node.kv().get(get).await.map(drop),
         node.kv().delete_range(everything).await.map(drop),
         discovery.get_cluster(GetClusterRequest {}).await.map(drop),
     ] {
-        let error = answer.unwrap_err();
+        let error = response.unwrap_err();
         assert_eq!(error.code(), Code::FailedPrecondition);
         assert!(error.message().contains("delete its data folder"), "{error}");
     }

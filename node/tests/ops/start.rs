@@ -145,9 +145,9 @@ async fn stopping_ends_the_streams_that_clients_leave_open() {
     let mut health = HealthClient::new(Endpoint::try_from(address).unwrap().connect_lazy());
     let mut health = health.watch(HealthCheckRequest::default()).await.unwrap().into_inner();
     let (_items, never) = mpsc::channel::<BatchRequest>(1);
-    let mut answers = cluster.node(1).kv().batch(ReceiverStream::new(never)).await.unwrap().into_inner();
+    let mut responses = cluster.node(1).kv().batch(ReceiverStream::new(never)).await.unwrap().into_inner();
     assert_eq!(cluster.node_mut(1).stop().await.code(), Some(0));
-    assert_eq!(answers.message().await.unwrap(), None);
+    assert_eq!(responses.message().await.unwrap(), None);
     while health.message().await.unwrap().is_some() {}
 }
 

@@ -19,11 +19,11 @@ fn every_node_reads_what_the_leader_wrote() {
             let leader = cluster.leader(None).await;
             let before = cluster.node(leader).handle.summary().borrow().clone();
             let follower = cluster.node((leader + 1) % 3);
-            let answer = follower.requests.call(put("a", "2")).await;
+            let response = follower.requests.call(put("a", "2")).await;
             let term = follower.handle.status().await.unwrap().first.unwrap().raft.term;
             // On a busy machine, the follower may have begun an election meanwhile.
-            if before.serves_writes && term == before.term && answer != Err(RequestError::NoLeader) {
-                break answer;
+            if before.serves_writes && term == before.term && response != Err(RequestError::NoLeader) {
+                break response;
             }
         };
         assert!(matches!(refused, Err(RequestError::NotLeader { leader: Some(_) })), "{refused:?}");

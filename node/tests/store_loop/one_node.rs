@@ -156,7 +156,7 @@ async fn patiently(requests: &RequestSender, request: Request) -> Response {
             Err(RequestError::Busy { .. } | RequestError::NoLeader | RequestError::NotLeader { .. }) => {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            reply => return reply.unwrap(),
+            response => return response.unwrap(),
         }
     }
 }
@@ -171,8 +171,8 @@ fn answers_arrive_on_the_runtime_of_the_caller() {
             let here = std::thread::current().id();
             let (told, tell) = std::sync::mpsc::channel();
             block_on(async {
-                let (requests, replies) = handle.requests();
-                spawn_local(replies);
+                let (requests, responses) = handle.requests();
+                spawn_local(responses);
                 let then = move |_| told.send(std::thread::current().id()).unwrap();
                 requests.send(put("other", "1"), then);
                 // This write is answered after the first one.
@@ -196,7 +196,7 @@ fn stopping_answers_all_callers_and_refuses_new_ones() {
         let unknown: Arc<Mutex<usize>> = Arc::default();
         for number in 0..2_000 {
             let (done, unknown) = (Arc::clone(&done), Arc::clone(&unknown));
-            let then = move |answer| match answer {
+            let then = move |response| match response {
                 Ok(_) => done.lock().unwrap().push(number),
                 Err(RequestError::OutcomeUnknown | RequestError::NoLeader) => *unknown.lock().unwrap() += 1,
                 Err(error) => panic!("{error:?}"),
@@ -214,17 +214,17 @@ fn stopping_answers_all_callers_and_refuses_new_ones() {
         assert_eq!(handle.status().await, None);
         let transfer = AdminRequest::Transfer { range: storage::FIRST_RANGE, to: NodeId(1) };
         assert_eq!(handle.admin(transfer).await, Err(AdminCallError::Stopping));
-        // A sender that is created too late gets no replies.
-        let (_, replies) = handle.requests();
-        replies.await;
+        // A sender that is created too late gets no responses.
+        let (_, responses) = handle.requests();
+        responses.await;
     });
     block_on(async {
         let node = Node::alone(data.path());
         node.until_it_leads().await;
         let done = done.lock().unwrap().clone();
         for number in done {
-            let answer = node.requests.call(get(&format!("key {number}"))).await;
-            assert_eq!(found(answer).as_deref(), Some("1"), "it was acknowledged");
+            let response = node.requests.call(get(&format!("key {number}"))).await;
+            assert_eq!(found(response).as_deref(), Some("1"), "it was acknowledged");
         }
         node.stop();
     });
@@ -236,9 +236,9 @@ fn a_full_inbox_refuses_at_once() {
     block_on(async {
         let limits = InboxLimits { foreground_requests: 0, ..InboxLimits::default() };
         let node = Node::alone_with(data.path(), limits);
-        let (replied, reply) = std::sync::mpsc::channel();
-        node.requests.send(get("a"), move |reply| replied.send(reply).unwrap());
-        assert!(matches!(reply.try_recv(), Ok(Err(RequestError::Busy { .. }))));
+        let (replied, response) = std::sync::mpsc::channel();
+        node.requests.send(get("a"), move |response| replied.send(response).unwrap());
+        assert!(matches!(response.try_recv(), Ok(Err(RequestError::Busy { .. }))));
         assert_eq!(node.handle.counters().refused_requests.get(), 1);
         node.stop();
     });
@@ -252,7 +252,7 @@ fn a_flood_of_writes_is_executed_in_part_and_refused_in_part() {
         let (executed, refused) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         for number in 0..10_000 {
             let (executed, refused) = (Arc::clone(&executed), Arc::clone(&refused));
-            node.requests.send(put(&format!("key {number}"), "1"), move |reply| match reply {
+            node.requests.send(put(&format!("key {number}"), "1"), move |response| match response {
                 Ok(_) => {
                     executed.fetch_add(1, Ordering::Relaxed);
                 }
@@ -283,20 +283,20 @@ fn writes_that_wait_for_a_transaction_leave_room_for_others() {
         let priority = Priority { age: Timestamp(1), id: 1 };
         let access = Access { keys: Keys { start: "hot".into(), end: None }, is_exclusive: true };
         node.requests.call(Request::Claim { priority, access }).await.unwrap();
-        let (limit, (replied, replies)) = (counters.writes_limit.get(), std::sync::mpsc::channel());
+        let (limit, (replied, responses)) = (counters.writes_limit.get(), std::sync::mpsc::channel());
         let taken = counters.requests.get();
         for replied in vec![replied; limit as usize] {
-            node.requests.send(put("hot", "waits"), move |reply| replied.send(reply).unwrap());
+            node.requests.send(put("hot", "waits"), move |response| replied.send(response).unwrap());
         }
         while counters.requests.get() < taken + limit || counters.writes_under_way.get() > 0 {
             yield_now().await;
         }
         node.requests.call(put("cold", "passes")).await.unwrap();
-        assert!(replies.try_recv().is_err(), "the writes have counted until the claim expired");
+        assert!(responses.try_recv().is_err(), "the writes have counted until the claim expired");
 
         node.requests.call(Request::ReleaseClaims { priority, key: "hot".into() }).await.unwrap();
         node.requests.call(put("hot", "last")).await.unwrap();
-        assert_eq!(replies.try_iter().flatten().count() as u64, limit);
+        assert_eq!(responses.try_iter().flatten().count() as u64, limit);
         node.stop();
     });
 }

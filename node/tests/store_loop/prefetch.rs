@@ -66,8 +66,8 @@ async fn read_all(node: &Node, at_once: usize, mut between: impl FnMut()) -> u64
     let keys: Vec<_> = scattered().collect();
     for keys in keys.chunks(at_once) {
         between();
-        let replies = join_all(keys.iter().map(|key| node.requests.call(get(&key.to_string())))).await;
-        assert!(replies.into_iter().map(found).eq(keys.iter().map(|key| Some(value(*key)))));
+        let responses = join_all(keys.iter().map(|key| node.requests.call(get(&key.to_string())))).await;
+        assert!(responses.into_iter().map(found).eq(keys.iter().map(|key| Some(value(*key)))));
     }
     node.handle.counters().prefetches.get() - before
 }
@@ -156,8 +156,8 @@ fn spares_the_loop(
         let unread = until_prefetched(&node, data.path(), &request).await;
         let before = ["store", "prefetch"].map(bytes_read_by);
         for key in unread.take(100) {
-            let reply = call_evicted(&node, data.path(), request(key)).await;
-            assert!(is_right(&reply), "{reply:?}");
+            let response = call_evicted(&node, data.path(), request(key)).await;
+            assert!(is_right(&response), "{response:?}");
         }
         let (store, prefetch) = (bytes_read_by("store") - before[0], bytes_read_by("prefetch") - before[1]);
         assert!(4 * store < prefetch, "the store has read {store} bytes, and prefetches {prefetch}");
@@ -173,21 +173,25 @@ fn conditions_are_prefetched_even_if_the_first_is_always_the_same() {
         let operations = vec![Operation::Put { key: "k".into(), value: "v".into() }];
         Request::Write(Write { conditions: conditions.into(), operations, ..Write::default() })
     };
-    spares_the_loop(native_put, write, |reply| {
-        matches!(reply, Response::Write(WriteOutcome::ConditionFailed { index: 2, .. }))
+    spares_the_loop(native_put, write, |response| {
+        matches!(response, Response::Write(WriteOutcome::ConditionFailed { index: 2, .. }))
     });
 }
 
 #[test]
 fn deletes_are_prefetched() {
-    spares_the_loop(native_put, delete, |reply| {
-        matches!(reply, Response::Write(WriteOutcome::Written { deleted: 1, .. }))
+    spares_the_loop(native_put, delete, |response| {
+        matches!(response, Response::Write(WriteOutcome::Written { deleted: 1, .. }))
     });
 }
 
 #[test]
 fn puts_of_etcd_are_prefetched() {
-    spares_the_loop(etcd_put, etcd_put, |reply| matches!(reply, Response::Etcd(outcome) if outcome.is_ok()));
+    spares_the_loop(
+        etcd_put,
+        etcd_put,
+        |response| matches!(response, Response::Etcd(outcome) if outcome.is_ok()),
+    );
 }
 
 #[test]
@@ -202,7 +206,7 @@ fn scans_are_prefetched_in_both_directions() {
         spares_the_loop(
             native_put,
             scan,
-            |reply| matches!(reply, Response::Page { page, .. } if !page.rows.is_empty()),
+            |response| matches!(response, Response::Page { page, .. } if !page.rows.is_empty()),
         );
     }
 }

@@ -22,7 +22,7 @@ use tokio::sync::mpsc::{Sender, channel};
 use tokio::task::spawn_local;
 
 /// Long enough for all tests here, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 /// Even the only voter steps down if a sync outlasts this.
 const ALONE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -30,7 +30,7 @@ const ALONE_TIMEOUT: Duration = Duration::from_secs(2);
 pub fn block_on<T>(test: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let local = tokio::task::LocalSet::new();
-    runtime.block_on(local.run_until(async { tokio::time::timeout(PATIENCE, test).await.unwrap() }))
+    runtime.block_on(local.run_until(async { tokio::time::timeout(TIMEOUT, test).await.unwrap() }))
 }
 
 /// Returns settings with a short heartbeat and small logs.
@@ -76,7 +76,7 @@ impl Node {
 
     /// Starts a node without peers, which does not refuse writes because of a slow sync.
     pub fn alone(data: &Path) -> Self {
-        Self::alone_with(data, InboxLimits { write_wait: PATIENCE, ..InboxLimits::default() })
+        Self::alone_with(data, InboxLimits { write_wait: TIMEOUT, ..InboxLimits::default() })
     }
 
     pub fn alone_with(data: &Path, inbox: InboxLimits) -> Self {
@@ -109,8 +109,8 @@ impl Node {
             outbound: Box::new(outbound),
         })
         .unwrap();
-        let (requests, replies) = handle.requests();
-        spawn_local(replies);
+        let (requests, responses) = handle.requests();
+        spawn_local(responses);
         Self { handle, running, requests }
     }
 
@@ -148,9 +148,9 @@ pub fn get(key: &str) -> Request {
     Request::Read(Read { query, consistency: Consistency::Linearizable })
 }
 
-/// Returns the value in the answer to [`get`].
-pub fn found(reply: request::Result<Response>) -> Option<String> {
-    match reply {
+/// Returns the value in the response to [`get`].
+pub fn found(response: request::Result<Response>) -> Option<String> {
+    match response {
         Ok(Response::Value { found, .. }) => {
             found.map(|found| String::from_utf8(found.value.to_vec()).unwrap())
         }
@@ -212,7 +212,7 @@ impl Cluster {
                 Err(RequestError::NoLeader | RequestError::NotLeader { .. } | RequestError::Busy { .. }) => {
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
-                answer => return found(answer),
+                response => return found(response),
             }
         }
     }
@@ -276,7 +276,7 @@ async fn carry(handles: &Handles, from: usize, to: usize, sent: Sent) {
             let Some(content) = receiver.chunk(id(from), request.clone()).await else { return };
             let ChunkRequest { range, id: snapshot, piece } = request;
             if let Some(requests) = handle(from) {
-                requests.chunk_reply(id(to), ChunkResponse { range, id: snapshot, piece, content });
+                requests.chunk_response(id(to), ChunkResponse { range, id: snapshot, piece, content });
             }
         }
     }

@@ -51,9 +51,9 @@ impl Cluster {
     async fn get(&self, place: usize, key: &str) -> Option<String> {
         let member = self.members[place].as_ref().unwrap();
         loop {
-            let answer = member.node.requests.call(get(key)).await;
-            if answer.is_ok() {
-                return found(answer);
+            let response = member.node.requests.call(get(key)).await;
+            if response.is_ok() {
+                return found(response);
             }
             sleep(Duration::from_millis(5)).await;
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use node::net::Room;
+use node::net::MemoryBudget;
 use node::transport::{AddressBook, Forwarder, Mine, PeerAddresses};
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as Outcome;
@@ -30,10 +30,10 @@ struct Forwarding {
 
 impl Forwarding {
     fn to(address: Option<String>) -> Self {
-        Self::with_room(address, Room::new(32 << 20))
+        Self::with_room(address, MemoryBudget::new(32 << 20))
     }
 
-    fn with_room(address: Option<String>, room: Room) -> Self {
+    fn with_room(address: Option<String>, room: MemoryBudget) -> Self {
         let book = AddressBook::new(Mine::default(), PeerAddresses::default());
         book.learn(LEADER, address, None);
         let (tell, results) = unbounded_channel();
@@ -102,14 +102,14 @@ fn answers_reach_their_callers_in_any_order() {
         let mut session = leader.accept().await;
         let (first, second) = (session.next().await.unwrap(), session.next().await.unwrap());
         assert!(matches!((&first.request, &second.request), (Some(Request::Put(_)), Some(Request::Get(_)))));
-        session.answer(vec![got(second.id, 20), done(first.id, 10)]);
+        session.respond(vec![got(second.id, 20), done(first.id, 10)]);
         assert_eq!(forwarding.result().await, got(7, 20));
         assert_eq!(forwarding.result().await, done(7, 10));
-        // An answer to an unknown request, and a duplicate.
-        session.answer(vec![got(second.id, 20), got(99, 1)]);
+        // A response to an unknown request, and a duplicate.
+        session.respond(vec![got(second.id, 20), got(99, 1)]);
         forwarding.ask(8, 0, get());
         let third = session.next().await.unwrap();
-        session.answer(vec![got(third.id, 30)]);
+        session.respond(vec![got(third.id, 30)]);
         assert_eq!(forwarding.result().await, got(8, 30));
     });
 }
@@ -152,7 +152,7 @@ fn a_request_is_never_sent_again_and_the_next_one_uses_a_new_stream() {
         let mut session = leader.accept().await;
         let item = session.next().await.unwrap();
         assert_eq!(item.request, Some(put(2)));
-        session.answer(vec![done(item.id, 5)]);
+        session.respond(vec![done(item.id, 5)]);
         assert_eq!(forwarding.result().await, done(2, 5));
     });
 }
@@ -203,10 +203,10 @@ fn a_deadline_ends_the_wait_and_late_answers_are_ignored() {
             let mut item = session.next().await.unwrap();
             was_sent = item.request == Some(put(1));
             if was_sent {
-                session.answer(vec![done(item.id, 5)]);
+                session.respond(vec![done(item.id, 5)]);
                 item = session.next().await.unwrap();
             }
-            session.answer(vec![got(item.id, 6)]);
+            session.respond(vec![got(item.id, 6)]);
             assert_eq!(forwarding.result().await, got(2, 6));
         }
     });
@@ -235,7 +235,7 @@ fn a_request_that_is_too_large_does_not_affect_others() {
         let first = session.next().await.unwrap();
         forwarding.ask(2, 0, put(16 << 20));
         assert!(matches!(forwarding.refusals(1).await[..], [(2, Kind::TooLarge(_))]));
-        session.answer(vec![done(first.id, 5)]);
+        session.respond(vec![done(first.id, 5)]);
         assert_eq!(forwarding.result().await, done(1, 5));
     });
 }
@@ -270,7 +270,7 @@ fn long_polls_leave_room_for_other_requests_and_those_for_keep_alives() {
 #[test]
 fn forwarders_share_their_memory() {
     block_on(async {
-        let room = Room::new(3 << 20);
+        let room = MemoryBudget::new(3 << 20);
         // Connections wait in the backlog, because nobody accepts them.
         let silent = listen();
         let address = Some(silent.local_addr().unwrap().to_string());
@@ -316,7 +316,7 @@ fn a_leader_that_does_not_read_takes_limited_memory_and_gets_nothing_stale() {
         };
         // Of the 93 requests, only those that had already left the queue.
         assert!(puts < 20, "{puts} were sent after their deadline");
-        session.answer(vec![got(last.id, 1)]);
+        session.respond(vec![got(last.id, 1)]);
         assert_eq!(forwarding.result().await, got(1_000, 1));
     });
 }

@@ -22,7 +22,7 @@ pub struct Leader {
 pub struct Session {
     requests: Streaming<ForwardRequest>,
     read: Vec<BatchItem>,
-    answers: UnboundedSender<Result<BatchResponse, Status>>,
+    responses: UnboundedSender<Result<BatchResponse, Status>>,
 }
 
 impl Leader {
@@ -47,13 +47,13 @@ impl Session {
         Some(self.read.remove(0))
     }
 
-    /// Ends the answers, but goes on reading.
+    /// Ends the responses, but goes on reading.
     pub fn stop_answering(&mut self) {
-        self.answers = unbounded_channel().0;
+        self.responses = unbounded_channel().0;
     }
 
-    pub fn answer(&self, results: Vec<BatchResult>) {
-        self.answers.send(Ok(BatchResponse { results })).unwrap();
+    pub fn respond(&self, results: Vec<BatchResult>) {
+        self.responses.send(Ok(BatchResponse { results })).unwrap();
     }
 }
 
@@ -67,8 +67,8 @@ impl Forward for Accepting {
         &self,
         request: Request<Streaming<ForwardRequest>>,
     ) -> Result<Response<Self::BatchStream>, Status> {
-        let (answers, told) = unbounded_channel();
-        let session = Session { requests: request.into_inner(), read: Vec::new(), answers };
+        let (responses, told) = unbounded_channel();
+        let session = Session { requests: request.into_inner(), read: Vec::new(), responses };
         self.0.send(session).map_err(|_| Status::unavailable("the test is over"))?;
         Ok(Response::new(Box::pin(UnboundedReceiverStream::new(told))))
     }

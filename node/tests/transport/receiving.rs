@@ -229,8 +229,8 @@ fn pieces_are_only_served_to_requests_for_this_node() {
             snapshot: 3,
             piece: Some(proto::peer::v1::fetch_request::Piece::ListOffset(0)),
         };
-        let answer = client.fetch(right.clone()).await.unwrap().into_inner();
-        assert_eq!(answer.chunk, None, "there is no such snapshot");
+        let response = client.fetch(right.clone()).await.unwrap().into_inner();
+        assert_eq!(response.chunk, None, "there is no such snapshot");
         let wrong = [
             (FetchRequest { cluster_id: format!("{:032x}", 8), ..right.clone() }, Code::FailedPrecondition),
             (FetchRequest { cluster_id: "é".into(), ..right.clone() }, Code::FailedPrecondition),

@@ -12,7 +12,7 @@ use storage_rocks::disk::free_bytes;
 
 use crate::rocks::files::Rng;
 use crate::rocks::full::Disk;
-use crate::rocks::small::{DISK, PATIENCE, open, reserve, value};
+use crate::rocks::small::{DISK, TIMEOUT, open, reserve, value};
 
 const RANGES: u8 = 40;
 /// The number of ranges that the node holds when it is at its fullest.
@@ -60,7 +60,7 @@ impl Member {
             }
             let (held, levels) = (self.held.len(), self.engine.gauge().levels());
             assert!(
-                begun.elapsed() < PATIENCE,
+                begun.elapsed() < TIMEOUT,
                 "no {what}: {held} ranges, {free} free, {kept} kept: {levels:?}"
             );
             // RocksDB does not report when a compaction finishes.

@@ -20,7 +20,7 @@ const IN_FLIGHT: usize = 4 << 20;
 /// An hour of clients that write 1 MiB/s.
 const WORK: u64 = 3_600 << 20;
 /// How long removals may take to free space.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the reserve of a node, without the part for its log.
 pub fn reserve() -> u64 {
@@ -171,10 +171,7 @@ fn fills_again_and_again(size: usize) {
         let begun = Instant::now();
         while !member.look() {
             let levels = member.engine.gauge().levels();
-            assert!(
-                begun.elapsed() < PATIENCE,
-                "{size} bytes, round {round}: no space was freed: {levels:?}"
-            );
+            assert!(begun.elapsed() < TIMEOUT, "{size} bytes, round {round}: no space was freed: {levels:?}");
             thread::sleep(Duration::from_millis(20));
         }
         member.check();

@@ -19,7 +19,7 @@ pub(crate) trait Machine {
     /// What they need to have read.
     type Read;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<Response>);
+    fn answered(&mut self, now: Time, token: Token, response: request::Result<Response>);
     fn poll_reads(&mut self, now: Time) -> Vec<(Token, Self::Read)>;
     fn take_ready(&mut self) -> impl IntoIterator<Item = Self::Id>;
     fn next_deadline(&self) -> Option<Time>;
@@ -40,13 +40,13 @@ pub(crate) struct State<M: Machine> {
     deadline: Option<Time>,
 }
 
-/// Takes the reply to one read.
-pub(crate) struct Replier(Token, mpsc::UnboundedSender<(Token, request::Result<Response>)>);
+/// Takes the response to one read.
+pub(crate) struct Responder(Token, mpsc::UnboundedSender<(Token, request::Result<Response>)>);
 
-impl Replier {
-    pub(crate) fn reply(self, reply: request::Result<Response>) {
+impl Responder {
+    pub(crate) fn respond(self, response: request::Result<Response>) {
         // The driver ends with its runtime.
-        let _ = self.1.send((self.0, reply));
+        let _ = self.1.send((self.0, response));
     }
 }
 
@@ -87,16 +87,16 @@ impl<M: Machine> Driver<M> {
     }
 
     /// Passes the reads of the machine to `send`, for ever. `prepare` is called before each turn.
-    pub(crate) async fn drive(&self, prepare: impl Fn(&mut M), send: impl Fn(M::Read, Replier)) {
-        // There is at most one reply for each read in progress.
-        let (replied, mut replies) = mpsc::unbounded_channel();
+    pub(crate) async fn drive(&self, prepare: impl Fn(&mut M), send: impl Fn(M::Read, Responder)) {
+        // There is at most one response for each read in progress.
+        let (replied, mut responses) = mpsc::unbounded_channel();
         let mut arrived = Vec::new();
         loop {
             let (reads, deadline) = self.turn(&prepare, &mut arrived);
-            reads.into_iter().for_each(|(token, read)| send(read, Replier(token, replied.clone())));
+            reads.into_iter().for_each(|(token, read)| send(read, Responder(token, replied.clone())));
             let woken = async {
                 tokio::select! {
-                    _ = replies.recv_many(&mut arrived, usize::MAX) => {}
+                    _ = responses.recv_many(&mut arrived, usize::MAX) => {}
                     () = self.work.notified() => {}
                 }
             };
@@ -107,17 +107,17 @@ impl<M: Machine> Driver<M> {
         }
     }
 
-    /// Passes on replies, and wakes the readers. Returns the next reads, and when to look again.
+    /// Passes on responses, and wakes the readers. Returns the next reads, and when to look again.
     fn turn(
         &self,
         prepare: impl Fn(&mut M),
-        replies: &mut Vec<(Token, request::Result<Response>)>,
+        responses: &mut Vec<(Token, request::Result<Response>)>,
     ) -> (Vec<(Token, M::Read)>, Option<Time>) {
         let mut state = self.state();
         let State { machine, readers, deadline } = &mut *state;
         prepare(machine);
         let now = now().time;
-        replies.drain(..).for_each(|(token, reply)| machine.answered(now, token, reply));
+        responses.drain(..).for_each(|(token, response)| machine.answered(now, token, response));
         let reads = machine.poll_reads(now);
         let ready: Vec<_> = machine.take_ready().into_iter().filter_map(|id| readers.remove(&id)).collect();
         *deadline = machine.next_deadline();

@@ -1,7 +1,7 @@
 //! `Kv.Watch`: the threads and sockets around the node's [watches](store::watch).
 //!
 //! ```text
-//!   driver    hands out their reads, passes on the replies, and wakes their readers; also for etcd's watches
+//!   driver    hands out their reads, passes on the responses, and wakes their readers; also for etcd's watches
 //!   watching  the native watches on that driver
 //!   reads     sends their reads to the leaders
 //!   stream    the responses of one watch

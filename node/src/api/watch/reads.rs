@@ -16,7 +16,7 @@ use store::types::ClusterVersion;
 
 use crate::api::Executor;
 
-/// Sends a read, and calls `then` with the reply.
+/// Sends a read, and calls `then` with the response.
 pub(super) fn send(
     executor: &Executor,
     request: Request,
@@ -26,7 +26,7 @@ pub(super) fn send(
         let what = "a watch has made an unknown request: this is a bug, please report it".into();
         return then(Err(RequestError::Invalid { what }));
     };
-    executor.read(request, wait + executor.default_deadline(), |answer| then(reply(answer.result)));
+    executor.read(request, wait + executor.default_deadline(), |batch| then(from_protobuf(batch.result)));
 }
 
 /// Returns the request, and for how long it may wait.
@@ -61,7 +61,7 @@ fn to_protobuf(request: Request) -> Option<(ProtoRequest, Duration)> {
     }
 }
 
-fn reply(result: Option<ProtoResult>) -> request::Result<Response> {
+fn from_protobuf(result: Option<ProtoResult>) -> request::Result<Response> {
     match result {
         Some(ProtoResult::Begin(begun)) => Ok(Response::Begun(Timestamp(begun.timestamp))),
         Some(ProtoResult::Get(v1::GetResponse { value, timestamp, ttl_millis, .. })) => {

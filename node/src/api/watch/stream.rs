@@ -20,9 +20,9 @@ use super::Watching;
 use crate::api::{Executor, convert};
 use crate::errors;
 use crate::guard::{Call, WatchSlot};
-use crate::net::{Answers, Streamed, Unread, stop_begins};
+use crate::net::{Responses, Streamed, Unread, stop_begins};
 
-/// The interval between checks for memory, while too many answers are unread.
+/// The interval between checks for memory, while too many responses are unread.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// The stream of `Kv.Watch`.
@@ -32,7 +32,7 @@ pub struct WatchStream {
     call: Call,
     /// A request that needs the same rights.
     read: ProtoRequest,
-    answers: Answers,
+    responses: Responses,
     /// The room for the next event, while its value is read.
     reservation: Arc<Unread>,
     look: Interval,
@@ -50,7 +50,8 @@ impl WatchStream {
         limit: usize,
         mut request: Request<WatchRequest>,
     ) -> Result<Response<Streamed<WatchResponse>>, Status> {
-        let (answers, call) = (executor.answers(request.extensions()), Call::of(request.extensions_mut())?);
+        let (responses, call) =
+            (executor.responses(request.extensions()), Call::of(request.extensions_mut())?);
         let WatchRequest { start, end, after, keyspace } = request.into_inner();
         convert::no_keyspace(&keyspace).map_err(errors::status)?;
         // Copies, so that the stream does not keep the message of its request in memory.
@@ -67,14 +68,14 @@ impl WatchStream {
         let id = watching.open(&keys, after.map(Timestamp)).map_err(refused)?;
         let (mut look, stop) = (interval(LOOK), stop_begins(call.closing()).boxed().fuse());
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (watching, own) = (watching.clone(), answers.clone());
-        Ok(answers.stream(Self {
+        let (watching, own) = (watching.clone(), responses.clone());
+        Ok(responses.stream(Self {
             watching,
             id,
             call,
             read,
-            answers: own,
-            reservation: answers.reservation(),
+            responses: own,
+            reservation: responses.reservation(),
             look,
             stop,
             has_ended: false,
@@ -89,14 +90,14 @@ impl WatchStream {
             )));
         }
         let response = loop {
-            let room = self.answers.room_on_stream().max(self.reservation.bytes());
-            match self.watching.poll_response(self.id, room, context.waker()) {
+            let available = self.responses.available_on_stream().max(self.reservation.bytes());
+            match self.watching.poll_response(self.id, available, context.waker()) {
                 Ok(response) => break response,
-                Err(needed) if needed <= room => {
+                Err(needed) if needed <= available => {
                     self.reservation.set(needed);
                     return Poll::Pending;
                 }
-                Err(needed) if self.answers.reserve(&self.reservation, 0, needed) => {}
+                Err(needed) if self.responses.reserve(&self.reservation, 0, needed) => {}
                 Err(_) => _ = ready!(self.look.poll_tick(context)),
             }
         };

@@ -20,8 +20,8 @@ impl Machine for Watches {
     type Id = WatchId;
     type Read = Request;
 
-    fn answered(&mut self, now: Time, token: Token, reply: request::Result<request::Response>) {
-        self.answered(now, token, reply);
+    fn answered(&mut self, now: Time, token: Token, response: request::Result<request::Response>) {
+        self.answered(now, token, response);
     }
 
     fn poll_reads(&mut self, now: Time) -> Vec<(Token, Request)> {
@@ -59,15 +59,15 @@ impl Watching {
     }
 
     /// Returns the next response. Without one, it returns the size of the next event, or 0 if there is none. If that
-    /// fits into `room`, the reader is woken once there is a response.
+    /// fits into `max_bytes`, the reader is woken once there is a response.
     pub(super) fn poll_response(
         &self,
         id: WatchId,
-        room: usize,
+        max_bytes: usize,
         reader: &Waker,
     ) -> Result<Result<Response, WatchError>, usize> {
         self.0.with(|state| {
-            state.machine.poll_response(now().time, id, room).ok_or_else(|| {
+            state.machine.poll_response(now().time, id, max_bytes).ok_or_else(|| {
                 state.wake_later(id, reader);
                 state.machine.next_bytes(id)
             })
@@ -85,7 +85,9 @@ impl Watching {
     pub async fn drive(self, executor: Executor) {
         let prepare = |watches: &mut Watches| watches.set_local_keys(executor.0.applied.local_keys().clone());
         self.0
-            .drive(prepare, |request, then| reads::send(&executor, request, |reply| then.reply(reply)))
+            .drive(prepare, |request, then| {
+                reads::send(&executor, request, |response| then.respond(response))
+            })
             .await;
     }
 }

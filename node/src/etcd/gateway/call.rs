@@ -20,7 +20,7 @@ use crate::etcd::errors;
 use crate::net::RequestMemory;
 
 /// Answers a request for a method of the API.
-pub(super) async fn answer(
+pub(super) async fn serve(
     request: Request<Body>,
     services: Services,
     memory: RequestMemory,

@@ -16,7 +16,7 @@ use tower::ServiceExt;
 
 use super::Services;
 use crate::etcd::errors;
-use crate::net::{Answers, PREFIX, Unread};
+use crate::net::{PREFIX, Responses, Unread};
 
 /// An encoded message of a response.
 pub(super) struct Encoded {
@@ -41,8 +41,11 @@ pub(super) fn call(
         let Ok(response) = services.oneshot(Request::from_parts(head, body)).await;
         let (mut head, body) = response.into_parts();
         check(&head.headers)?;
-        let (answers, unread) = (head.extensions.remove(), head.extensions.remove());
-        Ok::<_, Status>(stream::try_unfold(Reply { body, answers, frame: Bytes::new(), unread }, Reply::next))
+        let (responses, unread) = (head.extensions.remove(), head.extensions.remove());
+        Ok::<_, Status>(stream::try_unfold(
+            ResponseReader { body, responses, frame: Bytes::new(), unread },
+            ResponseReader::next,
+        ))
     };
     stream::once(called).try_flatten().boxed()
 }
@@ -67,16 +70,16 @@ fn check(headers: &HeaderMap) -> Result<(), Status> {
 }
 
 /// The rest of a response. The services of a node put only whole messages into a frame.
-struct Reply {
+struct ResponseReader {
     body: Body,
     /// Present if the service wants its frames to count.
-    answers: Option<Answers>,
+    responses: Option<Responses>,
     frame: Bytes,
     /// Counts the current frame, or the first one before it has arrived.
     unread: Option<Arc<Unread>>,
 }
 
-impl Reply {
+impl ResponseReader {
     async fn next(mut self) -> Result<Option<(Encoded, Self)>, Status> {
         while self.frame.is_empty() {
             let Some(frame) = self.body.frame().await else { return Ok(None) };
@@ -85,7 +88,7 @@ impl Reply {
                 Err(trailers) => trailers.trailers_ref().map_or(Ok(()), check)?,
             }
         }
-        let unread = self.unread.take().or_else(|| Some(self.answers.as_ref()?.unread(self.frame.len())));
+        let unread = self.unread.take().or_else(|| Some(self.responses.as_ref()?.unread(self.frame.len())));
         let &[_, length @ ..] = self.frame.first_chunk::<PREFIX>().ok_or_else(errors::mismatch)?;
         let end = PREFIX + u32::from_be_bytes(length) as usize;
         if end > self.frame.len() {

@@ -40,24 +40,24 @@ pub(crate) fn is_for_gateway(request: &Request<Body>) -> bool {
 
 impl Etcd {
     /// Answers a request for the gateway.
-    pub(crate) async fn answer_http(
+    pub(crate) async fn respond_to_http(
         self,
         request: Request<Body>,
         services: Services,
         memory: RequestMemory,
     ) -> Result<Response<Body>, Infallible> {
-        let answers = self.0.executor.answers(request.extensions());
+        let responses = self.0.executor.responses(request.extensions());
         let is_http1 = request.version() < Version::HTTP_2;
         let mut response = match pages::Page::at(request.uri().path()) {
             Some(page) => page.show(&self, request.into_parts().0).await,
-            None => call::answer(request, services, memory).await,
+            None => call::serve(request, services, memory).await,
         };
         // A connection that is closed between two requests may lose the second one. So its client is told beforehand.
         if is_http1 && self.0.node.is_leaving.load(Ordering::Relaxed) {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         // This has its frames counted until they are sent.
-        response.extensions_mut().insert(answers);
+        response.extensions_mut().insert(responses);
         Ok(response)
     }
 }

@@ -140,7 +140,7 @@ impl Check {
                 return if is_voter { Ok(()) } else { Err(Status::unavailable("not supported for learner")) };
             }
         };
-        let reader = timeout(own.node.patience, readers.next()).await.map_err(|_| errors::timed_out())?;
+        let reader = timeout(own.node.timeout, readers.next()).await.map_err(|_| errors::timed_out())?;
         reader.map(drop).map_err(|error| errors::of_request(&error))
     }
 }

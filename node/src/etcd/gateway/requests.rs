@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::net::{Place, RequestMemory};
+use crate::net::{RequestMemory, Reservation};
 
 /// The maximum size of an object. etcd's largest request takes half of this in base64.
 const OBJECT_BYTES: usize = 4 << 20;
@@ -37,14 +37,14 @@ impl Requests {
 
     /// Returns the only message. An empty body is an empty message.
     pub(super) async fn only(self) -> Result<Bytes, Status> {
-        timeout(self.memory.longest(), self.read_to_end()).await.unwrap_or_else(|_| Err(Place::late()))
+        timeout(self.memory.longest(), self.read_to_end()).await.unwrap_or_else(|_| Err(Reservation::late()))
     }
 
     async fn read_to_end(mut self) -> Result<Bytes, Status> {
         // The message keeps its room until the body has ended.
-        let mut place = None;
-        let first = self.read(&mut place).await?.unwrap_or_default();
-        match self.read(&mut place).await? {
+        let mut reservation = None;
+        let first = self.read(&mut reservation).await?.unwrap_or_default();
+        match self.read(&mut reservation).await? {
             Some(_) => {
                 Err(Status::invalid_argument("this call takes one JSON object, but the body has more"))
             }
@@ -57,19 +57,21 @@ impl Requests {
         self.read(&mut None).await
     }
 
-    /// The same, but leaves the room of a large message in `place`.
-    async fn read(&mut self, place: &mut Option<Place>) -> Result<Option<Bytes>, Status> {
+    /// The same, but leaves the room of a large message in `reservation`.
+    async fn read(&mut self, reservation: &mut Option<Reservation>) -> Result<Option<Bytes>, Status> {
         let mut object = Object::default();
         while !object.read(&mut self.rest)? {
-            if place.is_none() && object.text.len() > SMALL_BYTES {
+            if reservation.is_none() && object.text.len() > SMALL_BYTES {
                 let left = self.body.size_hint().upper().unwrap_or(u64::MAX).min(OBJECT_BYTES as u64);
-                *place = self.memory.place((left as u32).saturating_add(object.text.len() as u32));
+                *reservation =
+                    self.memory.reservation((left as u32).saturating_add(object.text.len() as u32));
             }
-            let frame = poll_fn(|context| match place.as_mut().map(|place| place.poll(context)) {
-                Some(Poll::Pending) => Poll::Pending,
-                Some(Poll::Ready(false)) => Poll::Ready(Some(Err(Place::late()))),
-                Some(Poll::Ready(true)) | None => Pin::new(&mut self.body).poll_frame(context),
-            });
+            let frame =
+                poll_fn(|context| match reservation.as_mut().map(|reservation| reservation.poll(context)) {
+                    Some(Poll::Pending) => Poll::Pending,
+                    Some(Poll::Ready(false)) => Poll::Ready(Some(Err(Reservation::late()))),
+                    Some(Poll::Ready(true)) | None => Pin::new(&mut self.body).poll_frame(context),
+                });
             match frame.await {
                 Some(frame) => self.rest = frame?.into_data().unwrap_or_default(),
                 None if object.text.is_empty() => return Ok(None),
@@ -168,7 +170,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_small_body_that_never_ends_is_refused() {
-        let memory = RequestMemory::new(1 << 20, usize::MAX).impatient();
+        let memory = RequestMemory::new(1 << 20, usize::MAX).with_short_timeout();
         for text in ["", "{", "{}"] {
             let only = timeout(100 * memory.longest(), endless(vec![text.to_owned()], &memory).only());
             assert_eq!(only.await.expect("it waits for ever").unwrap_err().code(), Code::DeadlineExceeded);

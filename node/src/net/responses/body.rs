@@ -10,24 +10,24 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http;
 
-use super::answers::TINY_BYTES;
 use super::memory::Kind;
-use super::{Answers, Unread};
+use super::share::TINY_BYTES;
+use super::{Responses, Unread};
 
 /// Frames are passed to the connection in slices of this size. That shows how a slow client gets on, and HTTP/1.1 copies
 /// whatever it is given into a buffer that nothing counts.
 const SLICE_BYTES: usize = 32 << 10;
 
-/// Counts the frames of a response that [`Answers`] has marked.
+/// Counts the frames of a response that [`Responses`] has marked.
 pub(crate) fn counted(mut response: http::Response<Body>) -> http::Response<Body> {
-    let Some(answers) = response.extensions_mut().remove::<Answers>() else { return response };
+    let Some(responses) = response.extensions_mut().remove::<Responses>() else { return response };
     let first = response.extensions_mut().remove();
-    response.map(|body| Body::new(Counted { body, answers, first, rest: None }))
+    response.map(|body| Body::new(Counted { body, responses, first, rest: None }))
 }
 
 struct Counted {
     body: Body,
-    answers: Answers,
+    responses: Responses,
     /// Counts the first frame before it is encoded.
     first: Option<Arc<Unread>>,
     /// What is left of the current frame.
@@ -44,10 +44,10 @@ impl Counted {
     fn first_slice(&mut self, data: Bytes) -> Bytes {
         let apart = self.first.take().filter(|first| first.kind() == Some(Kind::Apart));
         if data.len() <= TINY_BYTES {
-            self.answers.note_progress();
+            self.responses.note_progress();
             return data;
         }
-        let frame = apart.unwrap_or_else(|| self.answers.unread(data.len()));
+        let frame = apart.unwrap_or_else(|| self.responses.unread(data.len()));
         self.slice(data, frame)
     }
 
@@ -55,7 +55,7 @@ impl Counted {
     fn slice(&mut self, mut rest: Bytes, frame: Arc<Unread>) -> Bytes {
         let data = rest.split_to(rest.len().min(SLICE_BYTES));
         if rest.is_empty() {
-            self.answers.note_read(frame.bytes());
+            self.responses.note_read(frame.bytes());
         }
         self.rest = (!rest.is_empty()).then(|| (rest, Arc::clone(&frame)));
         Bytes::from_owner(Slice { data, frame })
@@ -103,12 +103,12 @@ mod tests {
     use http_body_util::BodyExt;
 
     use super::*;
-    use crate::net::{ResponseMemory, Room};
+    use crate::net::{MemoryBudget, ResponseMemory};
 
     /// Returns the slices of a body with one frame. The connection drops the body before it has sent the last ones.
-    async fn slices(bytes: usize, answers: &Answers, first: Arc<Unread>) -> Vec<Bytes> {
+    async fn slices(bytes: usize, responses: &Responses, first: Arc<Unread>) -> Vec<Bytes> {
         let mut response = http::Response::new(Body::new(axum::body::Body::from(vec![7; bytes])));
-        *response.extensions_mut() = answers.count_as(tonic::Response::new(()), first).into_parts().2;
+        *response.extensions_mut() = responses.count_as(tonic::Response::new(()), first).into_parts().2;
         let (mut body, mut slices) = (counted(response).into_body(), Vec::new());
         while let Some(frame) = body.frame().await {
             slices.push(frame.unwrap().into_data().unwrap());
@@ -120,9 +120,9 @@ mod tests {
     #[tokio::test]
     async fn a_frame_counts_until_its_last_slice_is_dropped() {
         let memory = Arc::new(ResponseMemory::new(usize::MAX));
-        let answers = Answers::new(&memory);
+        let responses = Responses::new(&memory);
         for (bytes, counts) in [(TINY_BYTES, 0), (TINY_BYTES + 1, TINY_BYTES + 1), (1 << 20, 1 << 20)] {
-            let last = slices(bytes, &answers, answers.unread(bytes)).await.pop().unwrap();
+            let last = slices(bytes, &responses, responses.unread(bytes)).await.pop().unwrap();
             assert!(last.len() <= SLICE_BYTES);
             assert_eq!(memory.bytes(), counts);
             drop(last);
@@ -132,12 +132,12 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_with_its_own_room_counts_only_there() {
-        let (memory, room) = (Arc::new(ResponseMemory::new(usize::MAX)), Room::new(1));
-        let answers = Answers::new(&memory);
-        let apart = answers.apart(answers.take_apart(&room, 1).unwrap());
-        let last = slices(1 << 20, &answers, apart).await.pop();
-        assert_eq!((memory.bytes(), room.taken()), (0, 1));
+        let (memory, budget) = (Arc::new(ResponseMemory::new(usize::MAX)), MemoryBudget::new(1));
+        let responses = Responses::new(&memory);
+        let apart = responses.apart(responses.take_apart(&budget, 1).unwrap());
+        let last = slices(1 << 20, &responses, apart).await.pop();
+        assert_eq!((memory.bytes(), budget.taken()), (0, 1));
         drop(last);
-        assert_eq!(room.taken(), 0);
+        assert_eq!(budget.taken(), 0);
     }
 }

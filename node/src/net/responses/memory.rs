@@ -1,12 +1,12 @@
-//! The unread answers of all connections.
+//! The unread responses of all connections.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-use super::answers::Own;
 use super::line::{Activity, Line, Order};
+use super::share::Own;
 
 /// The interval between searches for clients that do not read, while somebody lacks memory.
 const LOOK: Duration = Duration::from_millis(100);
@@ -14,7 +14,7 @@ const LOOK: Duration = Duration::from_millis(100);
 const LONGEST_STEP: Duration = Duration::from_millis(500);
 /// For this long after a disconnection, many of the waiting clients probably do not read either, and it takes seconds to
 /// find that out about each. So those that were active last are served first, and a quarter of the memory is kept for
-/// those that have read a large answer to its end.
+/// those that have read a large response to its end.
 const SUSPICION: Duration = Duration::from_secs(10);
 
 /// What a connection waits for.
@@ -22,18 +22,18 @@ const SUSPICION: Duration = Duration::from_secs(10);
 pub(super) enum Kind {
     /// Room in this memory.
     Shared,
-    /// The separate room for unusually large answers.
+    /// The separate room for unusually large responses.
     Apart,
 }
 
-/// The unread answers of all clients together, on streams and on their way to connections.
+/// The unread responses of all clients together, on streams and on their way to connections.
 #[derive(Debug)]
 pub struct ResponseMemory {
     pub(super) bytes: AtomicUsize,
     pub(super) most: usize,
-    /// A clock in milliseconds that only runs while somebody lacks memory. It measures how long an answer stands still.
+    /// A clock in milliseconds that only runs while somebody lacks memory. It measures how long a response stands still.
     shortage_millis: AtomicU64,
-    /// Whether anybody is in a line. Otherwise answers are admitted without a lock.
+    /// Whether anybody is in a line. Otherwise responses are admitted without a lock.
     is_contended: AtomicBool,
     waiting: Mutex<Waiting>,
     last_connection: AtomicU64,
@@ -52,7 +52,7 @@ struct Waiting {
 #[derive(Clone, Copy)]
 pub(super) struct Wanted {
     pub(super) activity: Activity,
-    /// Whether the client has read a large answer to its end.
+    /// Whether the client has read a large response to its end.
     pub(super) is_known_reader: bool,
     pub(super) kind: Kind,
     pub(super) bytes: usize,
@@ -65,7 +65,7 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl ResponseMemory {
-    /// Creates a limit of `most` bytes. Beyond it, each connection still has a small share, so that small answers
+    /// Creates a limit of `most` bytes. Beyond it, each connection still has a small share, so that small responses
     /// reach a client that reads, however much other clients leave unread.
     #[must_use]
     pub fn new(most: usize) -> Self {

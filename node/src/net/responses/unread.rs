@@ -1,16 +1,16 @@
-//! An answer that counts as unread.
+//! A response that counts as unread.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::Answers;
+use super::Responses;
 use super::memory::Kind;
 
 /// Counts memory for a connection until it is dropped, and shows whether the client reads.
 #[derive(Debug)]
 pub(crate) struct Unread {
-    answers: Answers,
+    responses: Responses,
     bytes: AtomicUsize,
     holding: Holding,
     /// When the client last read a part of it, or else when it began to count, by the clock of shortages.
@@ -19,18 +19,18 @@ pub(crate) struct Unread {
 
 #[derive(Debug)]
 pub(super) enum Holding {
-    /// An answer that the client could read now.
-    Answer,
-    /// Room for an answer that is being made.
+    /// A response that the client could read now.
+    Response,
+    /// Room for a response that is being made.
     Reservation,
-    /// An answer that is too large for the memory of all others, and has its own room.
-    Apart { _room: OwnedSemaphorePermit },
+    /// A response that is too large for the memory of all others, and has its own room.
+    Apart { _permit: OwnedSemaphorePermit },
 }
 
 impl Unread {
-    pub(super) fn new(answers: Answers, holding: Holding) -> Self {
-        let moved_at = AtomicU64::new(answers.0.all.shortage_millis());
-        Self { answers, bytes: AtomicUsize::new(0), holding, moved_at }
+    pub(super) fn new(responses: Responses, holding: Holding) -> Self {
+        let moved_at = AtomicU64::new(responses.0.all.shortage_millis());
+        Self { responses, bytes: AtomicUsize::new(0), holding, moved_at }
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -44,9 +44,9 @@ impl Unread {
             return;
         }
         if before == 0 || matches!(self.holding, Holding::Reservation) {
-            self.moved_at.store(self.answers.0.all.shortage_millis(), Ordering::Relaxed);
+            self.moved_at.store(self.responses.0.all.shortage_millis(), Ordering::Relaxed);
         }
-        for total in [&self.answers.0.bytes, &self.answers.0.all.bytes] {
+        for total in [&self.responses.0.bytes, &self.responses.0.all.bytes] {
             // The sum wraps around, which subtracts if it has shrunk.
             total.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         }
@@ -54,8 +54,8 @@ impl Unread {
 
     /// Notes that the client has read a part of it.
     pub(crate) fn moved(&self) {
-        self.moved_at.store(self.answers.0.all.shortage_millis(), Ordering::Relaxed);
-        self.answers.note_progress();
+        self.moved_at.store(self.responses.0.all.shortage_millis(), Ordering::Relaxed);
+        self.responses.note_progress();
     }
 
     pub(super) fn moved_at(&self) -> u64 {
@@ -70,7 +70,7 @@ impl Unread {
     pub(super) fn kind(&self) -> Option<Kind> {
         match self.holding {
             Holding::Apart { .. } => Some(Kind::Apart),
-            Holding::Answer | Holding::Reservation => (self.bytes() > 0).then_some(Kind::Shared),
+            Holding::Response | Holding::Reservation => (self.bytes() > 0).then_some(Kind::Shared),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::hex;
 use crate::transport::AddressBook;
 
 /// A node that is named in a call.
-pub(super) struct Newcomer<'a> {
+pub(super) struct Candidate<'a> {
     pub(super) node: NodeId,
     pub(super) disk_id: &'a str,
     /// The address in the call, or empty.
@@ -23,23 +23,23 @@ pub(super) struct Newcomer<'a> {
 
 /// Where other nodes will look for a node. `configured`: the address comes from the configuration, which takes
 /// precedence over what the node advertises.
-struct Place {
+struct PeerAddress {
     address: String,
     configured: bool,
 }
 
-impl Newcomer<'_> {
-    fn place(&self, book: &AddressBook) -> Option<Place> {
+impl Candidate<'_> {
+    fn peer_address(&self, book: &AddressBook) -> Option<PeerAddress> {
         if let Some(address) = book.configured(self.node) {
-            return Some(Place { address, configured: true });
+            return Some(PeerAddress { address, configured: true });
         }
         let said = Some(self.peer_address.to_owned()).filter(|said| !said.is_empty());
-        said.or_else(|| book.peer(self.node)).map(|address| Place { address, configured: false })
+        said.or_else(|| book.peer(self.node)).map(|address| PeerAddress { address, configured: false })
     }
 
     /// Returns the status of the node. `None` if its address is unknown, or only valid on another machine.
     async fn ask(&self, book: &AddressBook) -> Result<Option<NodeStatusResponse>, Unfit> {
-        let Some(Place { address, configured }) = self.place(book) else { return Ok(None) };
+        let Some(PeerAddress { address, configured }) = self.peer_address(book) else { return Ok(None) };
         // `--admin-endpoint 127.0.0.1:7401,n2:7401` contains an address that is only valid on one machine. The node
         // itself tells the others where it is.
         let is_elsewhere = !configured && is_loopback(&address);
@@ -125,17 +125,17 @@ impl From<Unfit> for Status {
 /// Checks whether a node can be added by `leader`. The store checks nodes that are already members. A node that does
 /// not answer is accepted, because it may be about to start: its name may not resolve yet.
 pub(super) async fn check_learner(
-    newcomer: Newcomer<'_>,
+    candidate: Candidate<'_>,
     leader: &NodeStatus,
     book: &AddressBook,
 ) -> Result<(), Status> {
     let replica = leader.first.as_ref().filter(|replica| replica.raft.role == RoleKind::Leader);
     let Some((replica, (cluster, _))) = replica.zip(leader.identity.member) else { return Ok(()) };
     let members = &replica.raft.configuration.members;
-    if members.contains_key(&newcomer.node) {
+    if members.contains_key(&candidate.node) {
         return Ok(());
     }
-    let status = match newcomer.ask(book).await {
+    let status = match candidate.ask(book).await {
         Ok(Some(status)) => status,
         Ok(None) => return Ok(()),
         Err(Unfit::Silent(why)) => {
@@ -157,7 +157,7 @@ pub(super) async fn check_learner(
     let cluster_id = hex::write(cluster.0);
     // A former leader may have contacted the node before its addition was committed. Its id is then still reserved.
     let is_awaited =
-        status.node == newcomer.node.0 && replica.raft.configuration.reserved == Some(newcomer.node);
+        status.node == candidate.node.0 && replica.raft.configuration.reserved == Some(candidate.node);
     let is_ours =
         status.cluster_id == cluster_id && (is_awaited || members.contains_key(&NodeId(status.node)));
     if status.cluster_id.is_empty() || is_ours {
@@ -207,7 +207,7 @@ pub(super) async fn check_first_voters(
     if let Some(node) = my_id {
         check_certificate(node, Some(&book.guard().status(&book.guard().gate())))?;
         if voters.len() > 1 && book.configured(NodeId(node)).is_none() {
-            let me = Newcomer { node: NodeId(node), disk_id: mine, peer_address: "" };
+            let me = Candidate { node: NodeId(node), disk_id: mine, peer_address: "" };
             me.check_advertised(&book.mine().peer, book).await?;
         }
     }
@@ -226,7 +226,7 @@ async fn ask_first_voter(
     book: &AddressBook,
 ) -> Result<(), Unfit> {
     let FirstVoter { node, disk_id, peer_address } = voter;
-    match (Newcomer { node: NodeId(*node), disk_id, peer_address }).ask(book).await? {
+    match (Candidate { node: NodeId(*node), disk_id, peer_address }).ask(book).await? {
         Some(status) => check_first_voter(&status, cluster_id, voters),
         None => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! The `Founding` service, which nodes offer both while they run and while they are halted.
+//! The steps of a restore or a recovery. Nodes offer this service both while they run and while they are halted.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -21,7 +21,7 @@ use crate::transport::AddressBook;
 
 /// Implements `kvcluster.admin.v1.Founding`.
 #[derive(Clone)]
-pub(crate) struct FoundingService {
+pub(crate) struct RecoveryService {
     pub(crate) stage: Stage,
     pub(crate) files: Files,
     pub(crate) book: AddressBook,
@@ -56,7 +56,7 @@ async fn on_disk<T: Send + 'static>(
     spawn_blocking(work).await.map_err(|_| stopping())?.map_err(refused)
 }
 
-impl FoundingService {
+impl RecoveryService {
     fn identity(&self) -> DiskIdentity {
         match &self.stage {
             Stage::Running(handle) => handle.summary().borrow().identity,
@@ -94,7 +94,7 @@ impl FoundingService {
 }
 
 #[tonic::async_trait]
-impl Founding for FoundingService {
+impl Founding for RecoveryService {
     async fn survey(
         &self,
         request: Request<pb::SurveyRequest>,

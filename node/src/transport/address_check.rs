@@ -15,7 +15,7 @@ use super::address_book::Moved;
 use super::{AddressBook, channel};
 
 /// A node that does not return its status within this time is considered gone.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Allows only one process to speak for the disk of `header`'s sender: the one at the old address, for as long as
 /// that answers.
@@ -26,7 +26,7 @@ pub(super) async fn check(header: &Header, hello: &Hello, book: &AddressBook) ->
     let node = header.from.node;
     let own = hello.addresses.iter().find(|address| address.node == node.0);
     let said = own.map_or("", |own| own.peer_address.as_str());
-    let Some(Moved { from, patience }) = book.moved_from(node, said) else {
+    let Some(Moved { from, timeout }) = book.moved_from(node, said) else {
         book.is_there(node);
         return check_boot(header, hello, said, book).await;
     };
@@ -42,13 +42,13 @@ pub(super) async fn check(header: &Header, hello: &Hello, book: &AddressBook) ->
                 "node {node} runs at {from}, with the same disk as the process at {said}: one of them uses a copy"
             )))
         }
-        None if book.is_gone(node, patience) => {
+        None if book.is_gone(node, timeout) => {
             book.forget_start(node);
             Ok(())
         }
         None => Err(Status::unavailable(format!(
             "node {node} was at {from}: it is accepted at {said} once {from} has not answered for {} s",
-            patience.as_secs()
+            timeout.as_secs()
         ))),
     }
 }
@@ -77,8 +77,8 @@ async fn check_boot(header: &Header, hello: &Hello, said: &str, book: &AddressBo
 async fn ask(address: &str, book: &AddressBook) -> Option<NodeStatusResponse> {
     let asked = async {
         let channel = channel::connect_to(address, book, channel::Encrypt::ByPolicy).await.ok()?;
-        let answer = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
-        answer.ok().map(tonic::Response::into_inner)
+        let response = AdminClient::new(channel).node_status(NodeStatusRequest {}).await;
+        response.ok().map(tonic::Response::into_inner)
     };
-    timeout(PATIENCE, asked).await.ok().flatten()
+    timeout(TIMEOUT, asked).await.ok().flatten()
 }

@@ -1,4 +1,4 @@
-//! The unread answers of one connection.
+//! The unread responses of one connection.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -16,11 +16,11 @@ use super::messages::{Streamed, streamed};
 use super::unread::Holding;
 use super::{ResponseMemory, Unread};
 use crate::errors;
-use crate::net::Room;
+use crate::net::MemoryBudget;
 
-/// Answers up to this size are not counted, which costs nothing. Their call takes more memory than that anyway.
+/// Responses up to this size are not counted, which costs nothing. Their call takes more memory than that anyway.
 pub(super) const TINY_BYTES: usize = 2 << 10;
-/// Answers up to this size do not wait for room, unless their own client has helped to overrun the memory.
+/// Responses up to this size do not wait for room, unless their own client has helped to overrun the memory.
 const SMALL_BYTES: usize = 16 << 10;
 /// If no more than this is unread on a connection or stream, its client is considered to be reading.
 pub(crate) const SHARE_BYTES: usize = 64 << 10;
@@ -29,17 +29,17 @@ const UNRESERVED_BYTES: usize = 128 << 10;
 
 /// A client is disconnected if it reads nothing while others lack memory for this long, in milliseconds.
 const IDLE_MILLIS: u64 = 2_000;
-/// The same for a client that reads some of its answers but not all, and for room that it does not use.
+/// The same for a client that reads some of its responses but not all, and for room that it does not use.
 const PARTLY_IDLE_MILLIS: u64 = 20_000;
 /// The same for another node, whose clients would lose the outcomes of their forwarded writes.
 const PEER_IDLE_MILLIS: u64 = 60_000;
 
-/// The unread answers on one connection; cheap to clone.
+/// The unread responses on one connection; cheap to clone.
 ///
-/// A client that reads nothing can fill three quarters of the memory with answers on streams, and another eighth with
-/// answers to single calls. The rest is for connections on which nothing else is unread.
+/// A client that reads nothing can fill three quarters of the memory with responses on streams, and another eighth with
+/// responses to single calls. The rest is for connections on which nothing else is unread.
 #[derive(Clone, Debug)]
-pub struct Answers(pub(super) Arc<Own>);
+pub struct Responses(pub(super) Arc<Own>);
 
 #[derive(Debug)]
 pub(super) struct Own {
@@ -51,7 +51,7 @@ pub(super) struct Own {
     read_at: AtomicU64,
     /// When it last made a call, by the same clock.
     called_at: AtomicU64,
-    /// Whether it has read a large answer to its end.
+    /// Whether it has read a large response to its end.
     is_known_reader: AtomicBool,
     unread: Mutex<Vec<Weak<Unread>>>,
     is_disconnected: AtomicBool,
@@ -59,7 +59,7 @@ pub(super) struct Own {
 }
 
 impl Own {
-    /// Returns whether this client holds memory of one of these kinds for an answer that it does not read.
+    /// Returns whether this client holds memory of one of these kinds for a response that it does not read.
     pub(super) fn is_idle(&self, short: &[Kind]) -> bool {
         let since = |at: u64| self.all.shortage_millis().saturating_sub(at);
         let reads = since(self.read_at.load(Ordering::Relaxed)) < IDLE_MILLIS;
@@ -88,7 +88,7 @@ impl Drop for Own {
 }
 
 /// Counting.
-impl Answers {
+impl Responses {
     /// Creates the state of a new connection.
     #[must_use]
     pub fn new(all: &Arc<ResponseMemory>) -> Self {
@@ -127,12 +127,12 @@ impl Answers {
         self.0.called_at.store(self.0.all.shortage_millis(), Ordering::Relaxed);
     }
 
-    /// Notes that the client has taken a part of an answer.
+    /// Notes that the client has taken a part of a response.
     pub(super) fn note_progress(&self) {
         self.0.read_at.store(self.0.all.shortage_millis(), Ordering::Relaxed);
     }
 
-    /// Notes that the client has taken all of an answer of `bytes`.
+    /// Notes that the client has taken all of a response of `bytes`.
     pub(super) fn note_read(&self, bytes: usize) {
         // Less than that may just be in the buffers on the way.
         if bytes > UNRESERVED_BYTES {
@@ -145,7 +145,7 @@ impl Answers {
         let mut all = lock(&self.0.unread);
         if all.len() == all.capacity() {
             all.retain(|unread| unread.strong_count() > 0);
-            // Otherwise a list that stays nearly full would be searched for every answer.
+            // Otherwise a list that stays nearly full would be searched for every response.
             let live = all.len();
             all.reserve(live);
         }
@@ -155,29 +155,29 @@ impl Answers {
 
     /// Counts `bytes` as unread, whether or not there is room.
     pub(crate) fn unread(&self, bytes: usize) -> Arc<Unread> {
-        let unread = self.track(Holding::Answer);
+        let unread = self.track(Holding::Response);
         unread.set(bytes);
         unread
     }
 
-    /// Returns an empty reservation, for [`Answers::reserve`].
+    /// Returns an empty reservation, for [`Responses::reserve`].
     pub(crate) fn reservation(&self) -> Arc<Unread> {
         self.track(Holding::Reservation)
     }
 
-    /// Counts an answer that is too large for this memory, and has its own `room`.
+    /// Counts a response that is too large for this memory, and has its own `room`.
     pub(crate) fn apart(&self, room: OwnedSemaphorePermit) -> Arc<Unread> {
-        self.track(Holding::Apart { _room: room })
+        self.track(Holding::Apart { _permit: room })
     }
 }
 
 /// Admission. A caller that is refused may ask again after a short pause, and keeps its place in the line then.
-impl Answers {
+impl Responses {
     fn is_reading(&self) -> bool {
         self.0.bytes.load(Ordering::Relaxed) <= SHARE_BYTES
     }
 
-    /// Returns whether answers that did not wait for room have taken as much memory again as there should be.
+    /// Returns whether responses that did not wait for room have taken as much memory again as there should be.
     fn is_overrun(&self) -> bool {
         self.0.all.bytes() / 2 > self.0.all.most
     }
@@ -202,35 +202,35 @@ impl Answers {
             activity: (read_at.load(Ordering::Relaxed).max(called_at.load(Ordering::Relaxed)), *id),
             is_known_reader: is_known_reader.load(Ordering::Relaxed),
             kind: Kind::Shared,
-            // An answer of any size gets its turn.
+            // A response of any size gets its turn.
             bytes: bytes.min(all.most / 2),
             may_wait: self.is_reading(),
         }
     }
 
-    /// Returns whether there is room for an answer on a stream, or to a single call.
+    /// Returns whether there is room for a response on a stream, or to a single call.
     pub(crate) fn has_room(&self, bytes: usize, on_stream: bool) -> bool {
         let wanted = self.wanted(bytes);
         self.0.all.admit(wanted, |kept| (wanted.bytes + kept <= self.room(on_stream)).then_some(())).is_some()
     }
 
-    /// Returns whether an answer to a single call can be sent now.
+    /// Returns whether a response to a single call can be sent now.
     pub(crate) fn admits(&self, bytes: usize) -> bool {
         bytes <= self.small_bytes() || self.has_room(bytes, false)
     }
 
-    /// Returns whether a write may begin whose answer can have any size, and cannot be asked for again.
+    /// Returns whether a write may begin whose response can have any size, and cannot be asked for again.
     pub(crate) fn admits_any_size(&self) -> bool {
         self.is_reading() && !self.is_overrun() || self.has_room(SHARE_BYTES, true)
     }
 
-    /// Returns whether the answer to such a write has to be dropped after all, because too many began at once.
+    /// Returns whether the response to such a write has to be dropped after all, because too many began at once.
     pub(crate) fn must_drop(&self, bytes: usize) -> bool {
         bytes > SMALL_BYTES && self.0.all.bytes() / 4 > self.0.all.most
     }
 
     /// Returns how large the next message on a stream may be without a reservation.
-    pub(crate) fn room_on_stream(&self) -> usize {
+    pub(crate) fn available_on_stream(&self) -> usize {
         // The other half is for the encoding.
         self.room(true).min(UNRESERVED_BYTES).max(self.small_bytes() / 2)
     }
@@ -238,7 +238,7 @@ impl Answers {
     /// Sets a reservation to `bytes`, if there is room. The `held` bytes are in memory already, and count in any case.
     pub(crate) fn reserve(&self, reservation: &Unread, held: usize, bytes: usize) -> bool {
         reservation.set(held);
-        // Answers that are half made must not wait for each other. The one that has grown last can always go on.
+        // Responses that are half made must not wait for each other. The one that has grown last can always go on.
         let is_admitted = held > 0 && self.0.all.bytes().saturating_sub(held) <= self.0.all.most
             || self.has_room(bytes, true);
         if is_admitted {
@@ -247,35 +247,35 @@ impl Answers {
         is_admitted
     }
 
-    /// Takes `bytes` of the room for unusually large answers, if they are free and it is this connection's turn.
-    pub(crate) fn take_apart(&self, room: &Room, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    /// Takes `bytes` of the room for unusually large responses, if they are free and it is this connection's turn.
+    pub(crate) fn take_apart(&self, room: &MemoryBudget, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let wanted = Wanted { kind: Kind::Apart, bytes, may_wait: true, ..self.wanted(0) };
         self.0.all.admit(wanted, |kept| if kept == 0 { room.try_take(bytes) } else { None })
     }
 
-    /// Returns whether so much memory is in use that clients with unread answers should not send more requests.
+    /// Returns whether so much memory is in use that clients with unread responses should not send more requests.
     pub(crate) fn is_half_full(&self) -> bool {
         self.0.all.bytes() >= self.0.all.most / 2
     }
 }
 
 /// Responses, which are marked for [`counted`](super::counted).
-impl Answers {
-    /// Returns the answer to a call, or refuses it if it is large and there is no room. Nothing is lost then: large
-    /// answers only belong to reads, and to writes whose condition failed.
-    pub(crate) fn answer<T: Message>(&self, answer: T) -> Result<Response<T>, Status> {
-        match answer.encoded_len() {
-            ..=TINY_BYTES => Ok(Response::new(answer)),
-            size if self.admits(size) => Ok(self.count(Response::new(answer))),
+impl Responses {
+    /// Returns the response to a call, or refuses it if it is large and there is no room. Nothing is lost then: large
+    /// responses only belong to reads, and to writes whose condition failed.
+    pub(crate) fn respond<T: Message>(&self, response: T) -> Result<Response<T>, Status> {
+        match response.encoded_len() {
+            ..=TINY_BYTES => Ok(Response::new(response)),
+            size if self.admits(size) => Ok(self.count(Response::new(response))),
             _ => Err(errors::status(errors::unread_answers())),
         }
     }
 
-    /// Returns the answer to a call. It counts from now on, and not only once it is encoded.
-    pub(crate) fn hold<T: Message>(&self, answer: T) -> Response<T> {
-        match answer.encoded_len() {
-            ..=TINY_BYTES => Response::new(answer),
-            size => self.count_as(Response::new(answer), self.unread(size)),
+    /// Returns the response to a call. It counts from now on, and not only once it is encoded.
+    pub(crate) fn hold<T: Message>(&self, response: T) -> Response<T> {
+        match response.encoded_len() {
+            ..=TINY_BYTES => Response::new(response),
+            size => self.count_as(Response::new(response), self.unread(size)),
         }
     }
 
@@ -315,19 +315,19 @@ mod tests {
             Self(Arc::new(ResponseMemory::new(MOST)), Instant::now())
         }
 
-        fn client(&self) -> Answers {
-            Answers::new(&self.0)
+        fn client(&self) -> Responses {
+            Responses::new(&self.0)
         }
 
         /// Lets a client ask for `bytes` after a pause.
-        fn admits(&mut self, client: &Answers, bytes: usize, pause_millis: u64) -> bool {
+        fn admits(&mut self, client: &Responses, bytes: usize, pause_millis: u64) -> bool {
             self.1 += Duration::from_millis(pause_millis);
             let take = |kept| (bytes + kept <= client.room(false)).then_some(());
             self.0.admit_at(self.1, client.wanted(bytes), take).is_some()
         }
 
         /// Lets a client wait in vain, and calls `meanwhile` ten times a second.
-        fn starve(&mut self, client: &Answers, millis: u64, meanwhile: impl Fn()) {
+        fn starve(&mut self, client: &Responses, millis: u64, meanwhile: impl Fn()) {
             for _ in 0..millis / 100 {
                 meanwhile();
                 assert!(!self.admits(client, MOST / 2, 100));
@@ -335,7 +335,7 @@ mod tests {
         }
     }
 
-    fn is_abandoned(client: &Answers) -> bool {
+    fn is_abandoned(client: &Responses) -> bool {
         client.are_abandoned(Waker::noop())
     }
 
@@ -394,7 +394,7 @@ mod tests {
     #[test]
     fn another_node_has_longer_to_read() {
         let mut node = Node::new();
-        let (peer, waiting) = (Answers::on_port(&node.0, Port::Peer), node.client());
+        let (peer, waiting) = (Responses::on_port(&node.0, Port::Peer), node.client());
         let _unread = peer.unread(MOST);
         for (millis, is_over) in [(PEER_IDLE_MILLIS - 100, false), (100, true)] {
             node.starve(&waiting, millis, || {});
@@ -454,7 +454,7 @@ mod tests {
         let clients = [(); 3].map(|()| node.client());
         let mut growing: Vec<_> = clients.iter().map(|client| (client, client.reservation())).collect();
         while !growing.is_empty() {
-            let grows = |(client, of): &&(&Answers, Arc<Unread>)| {
+            let grows = |(client, of): &&(&Responses, Arc<Unread>)| {
                 client.reserve(of, of.bytes(), of.bytes() + MOST / 10)
             };
             assert!(growing.iter().filter(grows).count() > 0);

@@ -6,13 +6,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// A number of bytes that is shared by all clones. A request for more than that gets all of it.
 #[derive(Clone, Debug)]
-pub struct Room {
+pub struct MemoryBudget {
     most: u32,
     free: Arc<Semaphore>,
 }
 
-impl Room {
-    /// Creates a room of `bytes`.
+impl MemoryBudget {
+    /// Creates a budget of `bytes`.
     #[must_use]
     pub fn new(bytes: usize) -> Self {
         let most = bytes.min(Semaphore::MAX_PERMITS).try_into().unwrap_or(u32::MAX);
