@@ -104,7 +104,7 @@ fn model(fault: &str, entries: &BTreeMap<RangeId, Vec<Entry>>) -> (Model, Rules)
 
 /// Gives each answer without a timestamp the first one after its request at which it was right.
 fn date_plain_gets(history: &mut [Done], model: &Model) {
-    let seen = history::Seen::new(history);
+    let seen = history::Observations::new(history);
     // What the gets before have shown, by the event at which they returned.
     let (mut dated, mut shown) = (BTreeMap::<u64, Timestamp>::new(), Timestamp::ZERO);
     let mut in_order: Vec<_> = history.iter_mut().collect();
