@@ -354,7 +354,7 @@ fn save(file: &Path, value: &[u8]) -> Result<(), Failure> {
 /// Like [`contents`], for text in UTF-8 or UTF-16.
 pub fn text(file: &Path) -> Result<String, Failure> {
     let unreadable = |error| Failure::Usage(format!("cannot read {}: {error}", file.display()));
-    Ok(charset::decode(&contents(file)?).map_err(unreadable)?.into_owned())
+    Ok(user_input::file_text(&contents(file)?).map_err(unreadable)?.into_owned())
 }
 
 /// Reads a file, or standard input if the file is `-`.

@@ -43,7 +43,7 @@ fn usual() -> Option<PathBuf> {
 
 fn with_defaults(command: Command, path: &Path, content: &[u8]) -> Result<Command, Failure> {
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
-    let content = charset::decode(content).map_err(|error| wrong(error.to_string()))?;
+    let content = user_input::file_text(content).map_err(|error| wrong(error.to_string()))?;
     let mut settings = BTreeMap::new();
     let pairs = match serde_yaml::from_str(&content)
         .map_err(|error| wrong(user_input::explain_yaml(&content, error)))?

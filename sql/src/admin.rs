@@ -91,7 +91,7 @@ fn fits(verifier: &str, password: &str) -> bool {
 /// Editors end the file with a line break, and some on Windows write a byte order mark or UTF-16.
 fn read(file: &Path) -> io::Result<String> {
     let bytes = std::fs::read(file)?;
-    match charset::decode(&bytes).map_err(io::Error::other)?.trim_end_matches(['\r', '\n']) {
+    match user_input::file_text(&bytes).map_err(io::Error::other)?.trim_end_matches(['\r', '\n']) {
         "" => Err(io::Error::other("it is empty")),
         password if password.contains('\0') => {
             Err(io::Error::other("it has a zero byte, which clients cannot send"))

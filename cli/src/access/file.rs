@@ -125,7 +125,7 @@ fn token_seconds(text: &str) -> Result<u32, Failure> {
 pub fn read(path: &Path) -> Result<Changes, Failure> {
     let content = contents(path)?;
     let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
-    let text = charset::decode(&content).map_err(|error| wrong(error.to_string()))?;
+    let text = user_input::file_text(&content).map_err(|error| wrong(error.to_string()))?;
     let changes = documents(&text).map_err(|error| wrong(user_input::explain_yaml(&text, error)))?;
     changes.applied_to(Policy::default()).map_err(|error| wrong(error.to_string()))?;
     Ok(changes)

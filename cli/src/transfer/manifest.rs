@@ -84,7 +84,7 @@ impl Manifest {
         let name = folder.join(NAME);
         let contents = fs::read(&name).map_err(at("reading", &name))?;
         let damaged = |why: String| Failure::Local(format!("{}: {why}", name.display()));
-        let text = charset::decode(&contents).map_err(|error| damaged(error.to_string()))?;
+        let text = user_input::file_text(&contents).map_err(|error| damaged(error.to_string()))?;
         let manifest: Self = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
         if ![PLAIN, WITH_TTLS, ETCD].contains(&manifest.format) {
             return Err(damaged(format!(

@@ -109,7 +109,7 @@ async fn operations_are_read_in_the_encodings_of_windows() {
     let latin: Vec<u8> = words.chars().map(|letter| letter as u8).collect();
     let refused = kvctl_with(&cluster.nodes, &["write"], &latin);
     assert_eq!(refused.code, 2);
-    assert!(refused.errors.contains("windows-1252"), "{refused:?}");
+    assert!(refused.errors.contains("save the file as UTF-8"), "{refused:?}");
 }
 
 #[tokio::test]

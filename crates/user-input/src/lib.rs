@@ -1,6 +1,7 @@
-//! Reads the values of options as people type them, in the same way for all programs. Spaces and line breaks around a
+//! Reads options and text files as people write them, in the same way for all programs. Spaces and line breaks around a
 //! value do not count: files of variables that were saved on Windows and values from Secrets end with them.
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -24,6 +25,21 @@ pub enum Misspelt {
     /// It is a URL with this scheme.
     #[error("use host:port without {0}://; TLS has options of its own")]
     Scheme(String),
+}
+
+/// A file is not text in a supported encoding.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[error("it is not valid text: save the file as UTF-8")]
+pub struct NotText;
+
+/// Decodes a text file. The file is UTF-8, unless its byte order mark says UTF-16, as with `>` in PowerShell.
+///
+/// # Errors
+/// The file is in another encoding, or is not text.
+pub fn file_text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // UTF-32, and UTF-16 without a byte order mark, can decode without an error, but the result has NUL characters.
+    if is_malformed || text.contains('\0') { Err(NotText) } else { Ok(text) }
 }
 
 /// Returns the entries of a list that are not blank. Commas, semicolons and line breaks separate them.
@@ -120,6 +136,29 @@ pub fn explain_yaml(text: &str, error: impl Display) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn utf_16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(bytes).collect()
+    }
+
+    #[test]
+    fn a_file_is_utf_8_unless_its_byte_order_mark_says_utf_16() {
+        let text = "put name Zoë\r\nput sign ☃😀\r\n";
+        let marked = format!("\u{feff}{text}");
+        let (little, big) = (utf_16(&marked, u16::to_le_bytes), utf_16(&marked, u16::to_be_bytes));
+        for file in [text.as_bytes(), marked.as_bytes(), &little, &big] {
+            assert_eq!(file_text(file).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn other_encodings_are_refused() {
+        let unmarked = utf_16("put a b", u16::to_le_bytes);
+        let utf_32 = Vec::from_iter("\u{feff}put a b".chars().map(u32::from).flat_map(u32::to_le_bytes));
+        for file in [b"put name Zo\xEB".as_slice(), b"\xFF\xFEp\0u", &unmarked, &utf_32] {
+            assert_eq!(file_text(file), Err(NotText), "{file:?}");
+        }
+    }
 
     #[test]
     fn blank_entries_of_a_list_do_not_count() {

@@ -126,7 +126,7 @@ pub fn file(path: &Path) -> Result<Vec<(String, String)>, ConfigError> {
         return Err(wrong(format!("it has {length} bytes, the limit is {MAX_BYTES}")));
     }
     let contents = std::fs::read(path).map_err(|error| wrong(error.to_string()))?;
-    let text = charset::decode(&contents).map_err(|error| wrong(error.to_string()))?;
+    let text = user_input::file_text(&contents).map_err(|error| wrong(error.to_string()))?;
     let pairs =
         match serde_yaml::from_str(&text).map_err(|error| wrong(user_input::explain_yaml(&text, error)))? {
             Yaml::Null => return Ok(Vec::new()),
@@ -258,7 +258,7 @@ mod tests {
             assert_eq!((config.heartbeat, config.peer_addresses.len()), (Duration::from_millis(50), 2));
         }
         let error = load(b"# f\xFCr K\xF6ln\r\nheartbeat: 50ms\r\n", &[], &[]).unwrap_err();
-        assert!(error.contains("windows-1252"), "{error}");
+        assert!(error.contains("save the file as UTF-8"), "{error}");
     }
 
     #[test]

@@ -56,9 +56,9 @@ pub(super) async fn password(live: Live<'_>, name: &str) -> Result<String, Strin
 /// if there is none.
 pub(super) fn password_in(secret: &Secret) -> Result<Option<String>, String> {
     let Some(bytes) = secret.data.as_ref().and_then(|data| data.get(PASSWORD)) else { return Ok(None) };
-    let text = charset::decode(&bytes.0).map_err(|why| format!("{PASSWORD} cannot be read: {why}"))?;
+    let text = user_input::file_text(&bytes.0).map_err(|why| format!("{PASSWORD} cannot be read: {why}"))?;
     let text = text.trim_end_matches(['\r', '\n']);
-    if text.len() > MOST_PASSWORD_BYTES || text.contains(['\0', '\r', '\n']) {
+    if text.len() > MOST_PASSWORD_BYTES || text.contains(['\r', '\n']) {
         return Err(format!("{PASSWORD} must be one line of text, with at most {MOST_PASSWORD_BYTES} bytes"));
     }
     Ok((!text.is_empty()).then(|| text.to_owned()))
@@ -78,7 +78,8 @@ async fn tidied(live: Live<'_>, name: &str) -> Result<Secret, String> {
     let mut found = read(live, name).await?;
     for entry in [files::CERTIFICATE, files::KEY, files::AUTHORITIES] {
         let Some(bytes) = found.data.as_mut().and_then(|data| data.get_mut(entry)) else { continue };
-        let text = charset::decode(&bytes.0).map_err(|why| format!("{entry} is not in PEM format: {why}"))?;
+        let text =
+            user_input::file_text(&bytes.0).map_err(|why| format!("{entry} is not in PEM format: {why}"))?;
         if text.len() > MOST_BYTES {
             return Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10));
         }

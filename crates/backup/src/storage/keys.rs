@@ -35,8 +35,8 @@ impl KeyRing {
     pub fn parse(file: &[u8]) -> Result<Self, Error> {
         let wrong =
             |problem: String| Error::Setting(format!("{problem}: make a key with `openssl rand -hex 32`"));
-        let text =
-            charset::decode(file).map_err(|error| wrong(format!("the key file is no text ({error})")))?;
+        let text = user_input::file_text(file)
+            .map_err(|error| wrong(format!("the key file cannot be read ({error})")))?;
         let text = text.replace("\r\n", "\n");
         let lines =
             text.split(['\n', '\r']).map(|line| bare(line.split('#').next().unwrap_or_default())).zip(1..);
