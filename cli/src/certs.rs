@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use certificates::{About, Date, Folder, FolderError, Purpose};
 use clap::Args;
 use time::{Duration, OffsetDateTime};
+use tls::certificates::{About, Date, Folder, FolderError, Purpose};
 
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
@@ -55,7 +55,7 @@ pub fn make(args: &Certs, format: Format) -> Result<ExitCode, Failure> {
     let name = name.map_or("", String::as_str);
     let wanted = (OffsetDateTime::now_utc() + life).unix_timestamp();
     let files = Folder::issue(folder, name, &purpose, life).map_err(|error| match error {
-        FolderError::Certificates(certificates::Error::Name { .. }) => Failure::Usage(error.to_string()),
+        FolderError::Certificates(tls::certificates::Error::Name { .. }) => Failure::Usage(error.to_string()),
         _ => Failure::Local(error.to_string()),
     })?;
     let made = std::fs::read_to_string(&files.certificate).ok().and_then(|text| About::of_pem(&text).pop());

@@ -56,14 +56,14 @@ impl Dialer {
 
     /// Returns a dialer for the administration port. It verifies that it talks to a member, at whatever address.
     pub fn for_administration(connection: &Connection) -> Result<Self, Failure> {
-        let tls = load(connection.tls.settings()?.map(|tls| tls.server_name(certificates::ANY_MEMBER)))?;
+        let tls = load(connection.tls.settings()?.map(|tls| tls.server_name(tls::certificates::ANY_MEMBER)))?;
         let token = TokenFile(connection.tls.token_file.clone());
         Ok(Self { timeout: connection.timeout, tls, token, socket: connection.socket.clone() })
     }
 
     /// Returns a dialer for the administration port of a node that this program has started.
     pub fn for_scratch(tls: kvcluster::Tls) -> Result<Self, Failure> {
-        let tls = load(Some(tls.server_name(certificates::ANY_MEMBER)))?;
+        let tls = load(Some(tls.server_name(tls::certificates::ANY_MEMBER)))?;
         Ok(Self { timeout: SILENCE, tls, token: TokenFile(None), socket: None })
     }
 

@@ -62,7 +62,7 @@ pub enum Error {
     },
     /// A certificate cannot be made.
     #[error(transparent)]
-    Certificate(#[from] certificates::Error),
+    Certificate(#[from] tls::certificates::Error),
     /// The requested name does not fit into a certificate.
     #[error(
         "the annotation kvcluster.dev/administrator must be a name of 1 to 64 ASCII characters without spaces"

@@ -7,9 +7,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use certificates::{Folder, Purpose, files};
 use kvcluster::Tls;
 use tempfile::TempDir;
+use tls::certificates::{Folder, Purpose, files};
 
 use crate::failure::Failure;
 

@@ -89,7 +89,7 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
 async fn status_warns_before_certificates_expire() {
     let folder = tempfile::tempdir().unwrap();
     // It has been valid for ten minutes already, and no certificate outlives it.
-    let authority = certificates::Authority::new("kv", time::Duration::seconds(100)).unwrap();
+    let authority = tls::certificates::Authority::new("kv", time::Duration::seconds(100)).unwrap();
     std::fs::write(folder.path().join("ca.crt"), &authority.pair().certificate).unwrap();
     std::fs::write(folder.path().join("ca.key"), &authority.pair().key).unwrap();
     let folder = folder.path().to_str().unwrap();

@@ -40,7 +40,7 @@ pub enum Error {
         /// The file with the certificate.
         path: PathBuf,
         /// What is wrong.
-        flaw: certificates::Flaw,
+        flaw: crate::certificates::Flaw,
     },
     /// Other members would not accept the certificate of this one.
     #[error(

@@ -2,7 +2,10 @@
 //!
 //! [`Server`] and [`Client`] are the two sides. Both read their files again when these change, so a renewed certificate
 //! needs no restart. If the new files are missing or do not fit together, the last valid ones stay in use.
+//!
+//! The module [`certificates`] makes authorities and certificates, and describes what a certificate says.
 
+pub mod certificates;
 mod channel;
 mod client;
 mod error;

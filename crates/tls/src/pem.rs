@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use certificates::{Unreadable, tidy};
+use crate::certificates::{Unreadable, tidy};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -154,7 +154,7 @@ pub(crate) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 
 #[cfg(test)]
 mod tests {
-    use certificates::{Authority, Pair, Purpose};
+    use crate::certificates::{Authority, Pair, Purpose};
     use time::Duration;
 
     use super::*;

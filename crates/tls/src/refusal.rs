@@ -2,7 +2,7 @@
 
 use std::io;
 
-use certificates::Date;
+use crate::certificates::Date;
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError};
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use certificates::Chain;
+use crate::certificates::Chain;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::danger::ClientCertVerifier;
@@ -218,10 +218,10 @@ impl Acceptor {
         Chain::of_der(&self.identity.cert)
     }
 
-    /// Returns the [hash](certificates::end_point_hash) by which callers bind a login to the certificate that they see.
+    /// Returns the [hash](crate::certificates::end_point_hash) by which callers bind a login to the certificate that they see.
     #[must_use]
     pub fn end_point_hash(&self) -> Option<Vec<u8>> {
-        certificates::end_point_hash(self.identity.cert.first()?)
+        crate::certificates::end_point_hash(self.identity.cert.first()?)
     }
 
     /// Returns whether the certificate that callers see has this name.

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-use certificates::{Authority, Pair, Purpose};
 use tempfile::TempDir;
 use time::Duration;
+use tls::certificates::{Authority, Pair, Purpose};
 use tls::mutant::{Mutant, Planted};
 use tls::{Client, ClientSettings, DefaultTimeProvider, Error, MemberFiles, Server, ServerFiles, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

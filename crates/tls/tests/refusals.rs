@@ -4,8 +4,8 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use certificates::{Authority, Purpose};
 use time::Duration;
+use tls::certificates::{Authority, Purpose};
 use tls::{Client, DefaultTimeProvider, PemIdentity, Server, ServerFiles};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use certificates::{Folder, Purpose};
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::{BootstrapRequest, FirstVoter, NodeStatusRequest, NodeStatusResponse};
 use store::replica::ExitCode;
+use tls::certificates::{Folder, Purpose};
 use tonic::transport::Channel;
 
 use super::run::until_stopped;

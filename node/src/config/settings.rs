@@ -86,7 +86,7 @@ impl Config {
     pub fn tls_folder(&self) -> Option<PathBuf> {
         self.tls_dir
             .clone()
-            .or_else(|| Some(PathBuf::from(certificates::files::FOLDER)).filter(|usual| usual.exists()))
+            .or_else(|| Some(PathBuf::from(tls::certificates::files::FOLDER)).filter(|usual| usual.exists()))
     }
 }
 

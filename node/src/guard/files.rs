@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use access::{Port, Presets};
-use certificates::{ANY_MEMBER, About, Chain, Date, Role, Usage, files, member_name};
+use tls::certificates::{ANY_MEMBER, About, Chain, Date, Role, Usage, files, member_name};
 use tls::{Loaded, MemberFiles, ServerFiles};
 
 use super::pass::acceptor;

@@ -25,12 +25,12 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 
 use access::{Gate, Rules, Standing};
-use certificates::{ANY_MEMBER, About, Role, member_name};
 use prost::Message;
 use proto::admin::v1::{Certificate, MemberTls, SecurityStatus, StoredPolicy};
 use raft::NodeId;
 use store::range::Policy;
 use store::types::ClusterVersion;
+use tls::certificates::{ANY_MEMBER, About, Role, member_name};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use access::{Caller, LastToken, Origin, Port, Refusal};
-use certificates::{About, Role};
+use tls::certificates::{About, Role};
 use tls::{Acceptor, CertificateDer, Loaded};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -48,7 +48,7 @@ fn holder(loaded: &Loaded, port: Port, chain: &[CertificateDer<'_>]) -> Option<C
     let About { name, role, .. } = About::of_der(chain.first()?)?;
     let trusts = |port| acceptor(loaded, port).is_some_and(|acceptor| acceptor.trusts(chain));
     // Any other authority might give anybody a certificate with a role, or with the name that may write all tables.
-    let is_client = || trusts(port) && name.strip_prefix("CN=") != Some(certificates::GATEWAY);
+    let is_client = || trusts(port) && name.strip_prefix("CN=") != Some(tls::certificates::GATEWAY);
     let role = if trusts(Port::Peer) { role } else { is_client().then_some(Role::Client)? };
     Some(match role {
         Role::Member(node) => Caller::Member(node),

@@ -67,7 +67,10 @@ impl Kubernetes {
         let name = format!("{}-authority", self.name);
         let found =
             self.config_maps.get(&name).await.map_err(refused("get the ConfigMap of the authority"))?;
-        Ok(found.data.and_then(|mut data| data.remove(certificates::files::AUTHORITIES)).unwrap_or_default())
+        Ok(found
+            .data
+            .and_then(|mut data| data.remove(tls::certificates::files::AUTHORITIES))
+            .unwrap_or_default())
     }
 
     /// Returns the status of the cluster, for messages.

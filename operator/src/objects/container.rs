@@ -37,7 +37,7 @@ pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> C
             // The node looks there by itself. Version 0.1.0 would refuse a setting for it.
             VolumeMount {
                 name: TLS_VOLUME.into(),
-                mount_path: certificates::files::FOLDER.into(),
+                mount_path: tls::certificates::files::FOLDER.into(),
                 read_only: Some(true),
                 ..VolumeMount::default()
             },

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use certificates::files;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment};
 use k8s_openapi::api::core::v1::{
     Container, KeyToPath, Lifecycle, LifecycleHandler, PodSpec, PodTemplateSpec, Probe, Service, ServiceSpec,
@@ -12,6 +11,7 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt;
 use kube::api::ObjectMeta;
+use tls::certificates::files;
 
 use super::affinity::{MACHINE, ZONE};
 use super::container::{port, probe, security};

@@ -1,9 +1,9 @@
 //! An administrator's certificate, which an annotation of the KvCluster requests. It is never renewed by itself.
 
-use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
 use operator_plan::security::Trust;
+use tls::certificates::{Purpose, files};
 
 use super::keyring::Keyring;
 use super::secret::{self, PAIR};

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use certificates::files;
 use k8s_openapi::api::core::v1::Secret;
 use operator_plan::Fingerprint;
 use operator_plan::security::Trust;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tls::certificates::files;
 
 use super::keyring;
 use super::secret::{self, Entries};

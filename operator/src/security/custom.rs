@@ -1,8 +1,8 @@
 //! The user's own certificates for the client port. Each version is checked before members get it.
 
-use certificates::{Chain, Pair, files};
 use kube::Resource;
 use operator_plan::security::{Trouble, Trust, Validity};
+use tls::certificates::{Chain, Pair, files};
 
 use super::client_authorities::ClientAuthorities;
 use super::secret::{self, SERVER_PAIR};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use certificates::{Pair, Purpose};
 use operator_plan::{Fingerprint, NodeId};
+use tls::certificates::{Pair, Purpose};
 
 use super::stored::{Stored, kept_in_status};
 use super::{input, secret};
@@ -79,8 +79,11 @@ impl Dialer {
 
     fn with_tls(&self, node: NodeId, pod_ip: &str) -> Option<Node> {
         let Credentials { authorities, pair, .. } = self.credentials.as_ref()?;
-        let client =
-            tls::Client::from_pem(authorities, secret::identity(pair), &certificates::member_name(node.0));
+        let client = tls::Client::from_pem(
+            authorities,
+            secret::identity(pair),
+            &tls::certificates::member_name(node.0),
+        );
         Node::at(pod_ip, Some(Arc::new(client.ok()?)))
     }
 }

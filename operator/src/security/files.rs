@@ -1,11 +1,11 @@
 //! The Secret of each member, which its pod mounts as a folder.
 
-use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::{Resource, ResourceExt};
 use operator_plan::NodeId;
 use operator_plan::security::Trust;
 use serde_json::json;
+use tls::certificates::{Purpose, files};
 
 use super::client_authorities::ClientAuthorities;
 use super::custom::Custom;

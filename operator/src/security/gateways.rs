@@ -1,9 +1,9 @@
 //! The certificates and the grant of the SQL gateways.
 
-use certificates::{GATEWAY, Purpose};
 use k8s_openapi::api::core::v1::Secret;
 use operator_plan::security::Trust;
 use proto::admin::v1 as pb;
+use tls::certificates::{GATEWAY, Purpose};
 
 use super::Security;
 use super::keyring::Keyring;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use certificates::Pair;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use operator_plan::security::{
@@ -10,6 +9,7 @@ use operator_plan::security::{
 };
 use operator_plan::{Fingerprint, NodeId};
 use proto::admin::v1 as pb;
+use tls::certificates::Pair;
 
 use super::keyring::{self, Keyring};
 use super::stored::{Stored, kept_in_status};

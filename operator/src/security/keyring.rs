@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use certificates::{About, Authority, Pair, Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use operator_plan::Fingerprint;
 use operator_plan::security::{Kept, Trust, Validity};
 use time::Duration;
+use tls::certificates::{About, Authority, Pair, Purpose, files};
 
 use super::secret::{self, Entries, PAIR};
 use crate::error::Error;
@@ -117,6 +117,6 @@ pub(super) fn about(certificate: &str) -> Option<(Fingerprint, Validity)> {
     let About { fingerprint, begins, expires, .. } = About::of_pem(certificate).into_iter().next()?;
     Some((
         Fingerprint(fingerprint),
-        Validity { issued: begins + certificates::EARLIER.whole_seconds(), expires },
+        Validity { issued: begins + tls::certificates::EARLIER.whole_seconds(), expires },
     ))
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use certificates::{Authority, Pair, files};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Resource, ResourceExt};
 use operator_plan::security::{Kept, Rotation, Source, Trust};
+use tls::certificates::{Authority, Pair, files};
 
 use super::keyring::{self, Keyring};
 use super::{Outcome, Security, Stored, input, secret, supplied};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use certificates::{Pair, files};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::{Api, ObjectMeta, PostParams};
 use tls::PemIdentity;
+use tls::certificates::{Pair, files};
 
 use crate::error::Error;
 use crate::kubernetes::Kube;

@@ -115,7 +115,7 @@ impl Stored {
     /// Returns the certificate of a member, if it is valid. It should have these `hosts`.
     fn certificate(&self, node: NodeId, hosts: &[String]) -> Option<Certificate> {
         let pair = secret::pair(self.members.get(&node)?.as_ref()?, PAIR)?;
-        let name = [certificates::member_name(node.0)];
+        let name = [tls::certificates::member_name(node.0)];
         let has_signed =
             |authority: &str| secret::identity(&pair).check_server(Some(authority), &name).is_ok();
         // A renewed authority of the user may have the key of its predecessor, and then both fit.

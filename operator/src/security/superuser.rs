@@ -1,10 +1,10 @@
 //! The Secret with the password and the URI of SQL's superuser. Like the authority, it stays for as long as the data
 //! does, so that applications still connect after `spec.sql` was removed and added, or the volumes were adopted.
 
-use certificates::files;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
+use tls::certificates::files;
 
 use super::keyring::Keyring;
 use super::secret::{self, Entries};

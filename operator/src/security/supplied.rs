@@ -1,7 +1,7 @@
 //! Reads and checks the Secrets that the spec names. An error says what is wrong with the Secret.
 
-use certificates::{Authority, Pair, Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
+use tls::certificates::{Authority, Pair, Purpose, files};
 
 use super::secret::{self, PAIR};
 use crate::live::Live;
@@ -84,7 +84,7 @@ async fn tidied(live: Live<'_>, name: &str) -> Result<Secret, String> {
             return Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10));
         }
         // Members of version 0.1.0 cannot read indented or joined lines.
-        bytes.0 = certificates::tidy(text.as_bytes()).into_bytes();
+        bytes.0 = tls::certificates::tidy(text.as_bytes()).into_bytes();
     }
     Ok(found)
 }

@@ -1,10 +1,10 @@
 //! The administrator's certificate of the pods that run kvctl. It exists only while they need it.
 
-use certificates::{Purpose, files};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Resource, ResourceExt};
 use operator_plan::Fingerprint;
 use operator_plan::security::Trust;
+use tls::certificates::{Purpose, files};
 
 use super::keyring::{self, Keyring};
 use super::secret::{self, Entries, PAIR};
@@ -64,7 +64,7 @@ impl Signer<'_> {
         let kept = found.and_then(|found| {
             let (issuer, held) = (secret::text(found, ISSUER)?.to_owned(), secret::pair(found, pair)?);
             let (_, life) = keyring::about(&held.certificate)?;
-            let begins = life.issued - certificates::EARLIER.whole_seconds();
+            let begins = life.issued - tls::certificates::EARLIER.whole_seconds();
             let is_fresh = issuer == signer && trust.now < life.issued.midpoint(life.expires);
             let outlasts = trust.former.contains(&Fingerprint(issuer.clone())) && trust.outlasts_key(life);
             (begins <= trust.now && (is_fresh || outlasts)).then_some((held, issuer))
@@ -112,9 +112,9 @@ pub async fn revoke(live: Live<'_>, name: &str) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
-    use certificates::Authority;
     use k8s_openapi::ByteString;
     use time::Duration;
+    use tls::certificates::Authority;
 
     use super::*;
     use crate::api::KvCluster;

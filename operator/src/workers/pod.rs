@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use certificates::files;
 use k8s_openapi::api::batch::v1::JobSpec;
 use k8s_openapi::api::core::v1::{
     Container, EmptyDirVolumeSource, EnvFromSource, EnvVar, KeyToPath, PodSpec, PodTemplateSpec,
@@ -11,6 +10,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 use kube::api::ObjectMeta;
+use tls::certificates::files;
 
 use crate::api::{KvCluster, Place};
 use crate::objects::{Platform, container, labels, pod};

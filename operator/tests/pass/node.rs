@@ -4,13 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use certificates::files;
 use k8s_openapi::api::core::v1::Secret;
 use operator::admin::PORT;
 use proto::admin::v1 as pb;
 use proto::admin::v1::admin_server::{Admin, AdminServer};
 use proto::admin::v1::ranges_server::{Ranges, RangesServer};
 use proto::admin::v1::security_server::{Security, SecurityServer};
+use tls::certificates::files;
 use tokio::io::DuplexStream;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::transport::Server;

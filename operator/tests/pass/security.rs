@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering;
 
-use certificates::{About, Authority, Pair, Purpose};
 use k8s_openapi::ByteString;
 use kube::core::DeserializeGuard;
 use operator::memory::Memory;
@@ -14,6 +13,7 @@ use operator::security::cleanup;
 use proto::admin::v1 as pb;
 use serde_json::{Value, json};
 use time::Duration;
+use tls::certificates::{About, Authority, Pair, Purpose};
 
 use crate::pass::condition;
 use crate::pass::node::{FakeNode, leader};

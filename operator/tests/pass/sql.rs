@@ -1,12 +1,12 @@
 //! The Secrets and the pods of SQL gateways.
 
-use certificates::{About, Authority, Purpose};
 use k8s_openapi::ByteString;
 use operator::metrics::ClusterKey;
 use operator::objects::annotations;
 use operator::security::cleanup;
 use serde_json::{Value, json};
 use time::Duration;
+use tls::certificates::{About, Authority, Purpose};
 
 use crate::pass::condition;
 use crate::pass::security::{KEYRING, USERS, as_on_windows, edit, entry, one_member, pass, trouble};

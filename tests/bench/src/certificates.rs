@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ::certificates::{Folder, Purpose};
 use time::Duration;
+use tls::certificates::{Folder, Purpose};
 use tls::{Client, ClientSettings};
 
 use crate::error::BenchError;

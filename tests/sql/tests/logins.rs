@@ -3,10 +3,10 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use certificates::{Authority, Purpose};
 use sql_tests::{Connection, Gateway, Postgres, program};
 use tempfile::TempDir;
 use testing::{Cluster, Signal, wait_until};
+use tls::certificates::{Authority, Purpose};
 use tokio::process::Command;
 
 struct Site {

@@ -7,7 +7,6 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use certificates::{Folder, Purpose};
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::founding_client::FoundingClient;
 use proto::admin::v1::ranges_client::RangesClient;
@@ -15,6 +14,7 @@ use proto::admin::v1::security_client::SecurityClient;
 use proto::admin::v1::{NodeStatusRequest, NodeStatusResponse};
 use proto::v1::kv_client::KvClient;
 use rustix::process::Signal;
+use tls::certificates::{Folder, Purpose};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::etcd::Etcd;

@@ -48,8 +48,8 @@ impl S3 {
         let tls = certificates.map(|of| {
             [
                 format!("-s3.port.https={}", secure.port()),
-                format!("-s3.cert.file={}", of.join(certificates::files::CERTIFICATE).display()),
-                format!("-s3.key.file={}", of.join(certificates::files::KEY).display()),
+                format!("-s3.cert.file={}", of.join(tls::certificates::files::CERTIFICATE).display()),
+                format!("-s3.key.file={}", of.join(tls::certificates::files::KEY).display()),
             ]
         });
         let endpoint = if tls.is_some() { format!("https://{secure}") } else { format!("http://{address}") };

@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use certificates::{Authority, Purpose};
 use e2e::kube::{Credential, KvCluster, LoadPod, Namespace, scene};
 use serde_json::{Value, json};
+use tls::certificates::{Authority, Purpose};
 use tokio::time::sleep;
 
 use crate::faults::wipe;

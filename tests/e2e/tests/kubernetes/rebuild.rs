@@ -2,9 +2,9 @@
 
 /// It belongs to the short set.
 mod short {
-    use certificates::Authority;
     use e2e::kube::{KvCluster, Namespace, scene};
     use serde_json::{Value, json};
+    use tls::certificates::Authority;
 
     use crate::Ended;
     use crate::backups::back_up;

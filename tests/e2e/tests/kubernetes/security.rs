@@ -2,11 +2,11 @@
 
 use std::error::Error;
 
-use certificates::{Authority, Purpose};
 use e2e::kube::Credential::{self, AuthorityOf, Certificate, DefaultToken, Token};
 use e2e::kube::{KvCluster, LoadPod, Namespace, Operator, image, repository, scene};
 use serde_json::{Value, json};
 use time::Duration;
+use tls::certificates::{Authority, Purpose};
 
 use crate::{Ended, assert_undisturbed};
 

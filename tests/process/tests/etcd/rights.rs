@@ -1,6 +1,5 @@
 //! TLS, the verbs for etcd's API, and the owners of leases.
 
-use certificates::Purpose;
 use etcd_proto::etcdserverpb::request_op::Request;
 use etcd_proto::etcdserverpb::*;
 use etcd_proto::v3lockpb::LockRequest;
@@ -8,6 +7,7 @@ use etcd_proto::v3lockpb::lock_client::LockClient;
 use proto::admin::v1::{AccessMode, TlsMode, Verb};
 use serde_json::json;
 use testing::Etcd;
+use tls::certificates::Purpose;
 use tonic::{Code, Status};
 
 use super::calls::*;

@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::fs;
 use std::time::Duration;
 
-use certificates::{About, Purpose};
 use futures_util::future::join_all;
 use proto::admin::v1::{AccessMode, Policy, SecurityStatus, TlsMode};
 use proto::v1::batch_item::Request;
@@ -12,6 +11,7 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{BatchItem, BatchRequest, PutRequest};
 use testing::wait_until;
+use tls::certificates::{About, Purpose};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;

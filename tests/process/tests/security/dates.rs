@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use certificates::Purpose;
 use proto::admin::v1::{AccessMode, TlsMode, TransferLeadershipRequest};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::kv_client::KvClient;
 use testing::{Cluster, Options, wait_until};
 use time::Duration;
+use tls::certificates::Purpose;
 
 use crate::security::site::{HOUR, Site, after, channel, get, member, replace};
 

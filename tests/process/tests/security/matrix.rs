@@ -4,7 +4,6 @@ use std::error::Error;
 use std::fs;
 
 use bytes::Bytes;
-use certificates::Purpose;
 use etcd_proto::{etcdserverpb as etcd, v3electionpb as election, v3lockpb as lock};
 use kvcluster::Tls;
 use process_tests::calls::put_with_ttl;
@@ -15,6 +14,7 @@ use proto::v1::batch_result::Result as Answer;
 use proto::v1::*;
 use testing::{Issuer, NodeProcess, wait_until};
 use time::Duration;
+use tls::certificates::Purpose;
 use tonic::Code;
 use tonic::metadata::MetadataMap;
 
@@ -51,8 +51,8 @@ fn rows(site: &Site) -> Vec<Row> {
         holder("company's client", "company", "app", Purpose::Client, "yy-yxxx"),
         holder("company's member", "company", "", member(2), "y---xxx"),
         holder("company's administrator", "company", "ann", Purpose::Administrator, "y---xxx"),
-        holder("gateway", "own", certificates::GATEWAY, Purpose::Client, "y------"),
-        holder("company's gateway", "company", certificates::GATEWAY, Purpose::Client, "xxxxxxx"),
+        holder("gateway", "own", tls::certificates::GATEWAY, Purpose::Client, "y------"),
+        holder("company's gateway", "company", tls::certificates::GATEWAY, Purpose::Client, "xxxxxxx"),
         holder("wrong authority", "other", "app", Purpose::Client, "xxxxxxx"),
         holder("member of another cluster", "other", "", member(2), "xxxxxxx"),
         row("expired certificate", Some(expired), "xxxxxxx"),

@@ -1,6 +1,5 @@
 //! Rights on a cluster that has been split. The key of a split is as secret as any other.
 
-use certificates::Purpose;
 use proto::admin::v1::admin_client::AdminClient;
 use proto::admin::v1::ranges_client::RangesClient;
 use proto::admin::v1::set_layout_request::Keys;
@@ -13,6 +12,7 @@ use proto::v1::{
 };
 use testing::network::{Region, layout, rule};
 use testing::{Signal, wait_until};
+use tls::certificates::Purpose;
 use tonic::Code;
 
 use crate::security::site::{HOUR, Site, channel, get, member};

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use certificates::{Folder, Purpose};
 use kvcluster::{Builder, Client, Tls};
 use proto::admin::v1::*;
 use proto::v1::GetRequest;
@@ -13,6 +12,7 @@ use proto::v1::kv_client::KvClient;
 use tempfile::TempDir;
 use testing::{Cluster, Issuer, Options, wait_until};
 use time::{Duration, OffsetDateTime};
+use tls::certificates::{Folder, Purpose};
 use tonic::transport::Channel;
 
 pub const HOUR: Duration = Duration::hours(1);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 use time::{Duration, OffsetDateTime};
 
-use crate::{Authority, Flaw, Pair, Purpose, Unreadable, files, tidy};
+use super::{Authority, Flaw, Pair, Purpose, Unreadable, files, tidy};
 
 /// The name of the authority.
 const NAME: &str = "KvCluster";
@@ -22,7 +22,7 @@ const AUTHORITY_KEY: &str = "ca.key";
 pub enum FolderError {
     /// A name is invalid, or the files of the authority are.
     #[error(transparent)]
-    Certificates(#[from] crate::Error),
+    Certificates(#[from] super::Error),
     /// A file or the folder cannot be read or written.
     #[error("{path}: {problem}", path = path.display())]
     File {
@@ -231,7 +231,8 @@ mod tests {
         let error = make_with(-Duration::MINUTE).unwrap_err().to_string();
         assert!(error.contains("ca.crt cannot sign") && error.contains("expired on"), "{error}");
         let (files, end) = make_with(Duration::HOUR).unwrap();
-        let expires = crate::About::of_pem(&fs::read_to_string(files.certificate).unwrap())[0].expires;
+        let expires =
+            crate::certificates::About::of_pem(&fs::read_to_string(files.certificate).unwrap())[0].expires;
         assert!((expires - end).abs() < 60);
     }
 

@@ -5,15 +5,15 @@ use sha2::{Digest, Sha256};
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use crate::chain::{Date, Flaw};
-use crate::pem;
+use super::chain::{Date, Flaw};
+use super::pem;
 
 /// The organizational units in the subjects of certificates with a role.
-pub(crate) const MEMBERS: &str = "kvcluster:members";
-pub(crate) const OPERATORS: &str = "kvcluster:operators";
-pub(crate) const ADMINISTRATORS: &str = "kvcluster:administrators";
+pub(super) const MEMBERS: &str = "kvcluster:members";
+pub(super) const OPERATORS: &str = "kvcluster:operators";
+pub(super) const ADMINISTRATORS: &str = "kvcluster:administrators";
 /// The common name of a member, before its node id.
-pub(crate) const MEMBER: &str = "member-";
+pub(super) const MEMBER: &str = "member-";
 
 /// A DNS name in the certificates of all members. It is verified instead of the address, and never resolved.
 pub const ANY_MEMBER: &str = "member.kvcluster.internal";
@@ -80,7 +80,7 @@ impl About {
     }
 
     /// Returns why the certificate is not valid at `now`, in seconds since 1970.
-    pub(crate) fn flaw(&self, now: i64) -> Option<Flaw> {
+    pub(super) fn flaw(&self, now: i64) -> Option<Flaw> {
         let early = (now < self.begins).then(|| Flaw::NotValidYet(self.name.clone(), Date(self.begins)));
         (now >= self.expires).then(|| Flaw::Expired(self.name.clone(), Date(self.expires))).or(early)
     }
@@ -108,7 +108,7 @@ mod tests {
     use time::Duration;
 
     use super::*;
-    use crate::{Authority, Purpose};
+    use crate::certificates::{Authority, Purpose};
 
     #[test]
     fn the_role_comes_from_the_purpose_and_not_from_the_name() {

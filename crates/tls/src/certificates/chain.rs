@@ -6,8 +6,8 @@ use thiserror::Error;
 use time::OffsetDateTime;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use crate::about::About;
-use crate::pem;
+use super::about::About;
+use super::pem;
 
 /// The side of a connection that shows a certificate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -133,7 +133,7 @@ mod tests {
 
     /// Returns a certificate that expires after this many days. Only its names matter, so any key signs it.
     fn certificate(name: &str, issuer: &str, days: i64) -> String {
-        let params = |name| crate::params(name, Vec::new(), Duration::days(days)).unwrap();
+        let params = |name| crate::certificates::params(name, Vec::new(), Duration::days(days)).unwrap();
         let (own, signer): (CertificateParams, _) = (params(name), KeyPair::generate().unwrap());
         own.signed_by(&KeyPair::generate().unwrap(), &Issuer::new(params(issuer), signer)).unwrap().pem()
     }

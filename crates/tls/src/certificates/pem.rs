@@ -7,11 +7,11 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::public_key::PublicKey;
 
 /// The label of a certificate.
-pub(crate) const CERTIFICATE: &str = "CERTIFICATE";
+pub(super) const CERTIFICATE: &str = "CERTIFICATE";
 /// The label of a key in PKCS #8.
-pub(crate) const KEY: &str = "PRIVATE KEY";
+pub(super) const KEY: &str = "PRIVATE KEY";
 /// The labels of keys in the older formats, PKCS #1 and SEC 1.
-pub(crate) const OLDER_KEYS: [&str; 2] = ["RSA PRIVATE KEY", "EC PRIVATE KEY"];
+pub(super) const OLDER_KEYS: [&str; 2] = ["RSA PRIVATE KEY", "EC PRIVATE KEY"];
 
 const SUPPORTED_KEYS: &str = "ECDSA P-256 or P-384, Ed25519, or RSA with 2048, 3072 or 4096 bits";
 
@@ -28,7 +28,7 @@ pub fn tidy(file: &[u8]) -> String {
 }
 
 /// Returns the decoded blocks with this label, up to the first damaged block.
-pub(crate) fn blocks(text: &str, label: &str) -> Vec<Vec<u8>> {
+pub(super) fn blocks(text: &str, label: &str) -> Vec<Vec<u8>> {
     let text = tidy(text.as_bytes());
     let all = Pem::iter_from_buffer(text.as_bytes()).map_while(Result::ok);
     all.filter(|block| block.label == label).map(|block| block.contents).collect()
