@@ -9,7 +9,6 @@ use proto::admin::v1::NodeStatusResponse;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse, ToleranceSummary};
 use tokio::time::sleep;
-use tonic::Code;
 
 use crate::admin::call::{PAUSE, glance_at_leader};
 use crate::args::Connection;
@@ -161,9 +160,6 @@ pub async fn status(connection: &Connection, admin: &[String], format: Format) -
     if !healthy {
         return Err(Failure::Unhealthy("some members are unhealthy, or there is no leader".to_owned()));
     }
-    if leading.is_some_and(|leader| leader.split && leader.tolerance.is_none() && !leader.tolerance_pending) {
-        tell("the leader runs version 0.1.0, so missing copies are not counted here: see `kvctl ranges`");
-    }
     let voters = cluster.members.iter().filter(|member| member.voter).count();
     leading
         .and_then(|leader| weakness(leader, voters))
@@ -265,12 +261,9 @@ async fn call(address: &str, dialer: &Dialer) -> Result<(GetClusterResponse, Get
     let channel = dialer.channel(address).map_err(|error| error.to_string())?;
     let mut cluster = ClusterClient::new(channel);
     let answer = cluster.get_cluster(GetClusterRequest {}).await.map_err(|status| status_message(&status))?;
-    let progress = match cluster.get_progress(GetProgressRequest {}).await {
-        Ok(progress) => progress.into_inner(),
-        Err(status) if status.code() == Code::Unimplemented => GetProgressResponse::default(),
-        Err(status) => return Err(status_message(&status)),
-    };
-    Ok((answer.into_inner(), progress))
+    let progress =
+        cluster.get_progress(GetProgressRequest {}).await.map_err(|status| status_message(&status))?;
+    Ok((answer.into_inner(), progress.into_inner()))
 }
 
 fn role(member: &ClusterMember) -> &'static str {

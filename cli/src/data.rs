@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use kvcluster::{
-    Client, ConditionFailure, Consistency, DeleteRangeResponse, Entry, Error, ReadFrom, Test, Unsettled,
+    Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, ReadFrom, Row, Test, Unsettled,
     VersionedValue, Write,
 };
 
@@ -45,10 +45,8 @@ pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<Ex
     let client = fresh(&connect(connection).await?, &get.freshness);
     // Only JSON shows the timestamp and the TTL.
     let (found, ttl, timestamp) = if format.json {
-        let answer = client.get_entry(key.clone()).await?;
-        let ttl = answer.entry.as_ref().and_then(|entry| entry.ttl);
-        let found = answer.entry.map(|Entry { value, version, .. }| VersionedValue { value, version });
-        (found, ttl, answer.timestamp)
+        let response = client.get(key.clone()).await?;
+        (response.value, response.ttl, response.timestamp)
     } else {
         (client.value(key.clone()).await?, None, 0)
     };
@@ -295,15 +293,15 @@ pub async fn scan(connection: &Connection, format: Format, args: Scan) -> Result
     }
     let client = fresh(&connect(connection).await?, &args.freshness);
     let mut pages = client.pages(scan);
-    while let Some(page) = pages.next_entries().await? {
-        for row in &page.entries {
+    while let Some(page) = pages.next().await? {
+        for row in &page.rows {
             print_row(format, row, args.keys_only)?;
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn print_row(format: Format, row: &Entry, keys_only: bool) -> Result<(), Failure> {
+fn print_row(format: Format, row: &Row, keys_only: bool) -> Result<(), Failure> {
     let object = Object::default().bytes("key", &row.key, format);
     let object = if keys_only { object } else { object.bytes("value", &row.value, format) };
     print(format, object.timestamp("version", row.version).ttl(row.ttl), || {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args as ClapArgs, value_parser};
-use kvcluster::{Client, Error};
+use kvcluster::{Client, Error, GetResponse};
 use tokio::time::{Instant, sleep_until};
 
 use crate::args::Connection;
@@ -38,12 +38,12 @@ pub async fn run(connection: &Connection, format: Format, args: KeepAlive) -> Re
     let client = connect(connection).await?;
     let version = match args.lease {
         Some(version) => version,
-        None => match client.get_entry(key.clone()).await?.entry {
-            Some(entry) if entry.ttl.is_some() => entry.version,
-            Some(_) => {
+        None => match client.get(key.clone()).await? {
+            GetResponse { value: Some(value), ttl: Some(_), .. } => value.version,
+            GetResponse { value: Some(_), .. } => {
                 return Err(Failure::Usage(format!("{name} has no TTL: set one with `kvctl put --ttl`")));
             }
-            None => return Ok(gone(format, &format!("{name} has no value"))),
+            _ => return Ok(gone(format, &format!("{name} has no value"))),
         },
     };
     let sent = Instant::now();

@@ -15,11 +15,6 @@ use crate::output::{Object, ids, tell};
 /// How long a leader may take to judge the cluster after an election or a change.
 pub const JUDGING: Duration = Duration::from_secs(3);
 
-/// Returns whether a leader runs a version that never does.
-pub fn is_too_old_to_judge(leader: &NodeStatusResponse) -> bool {
-    leader.version == "0.1.0"
-}
-
 fn count(ranges: Option<&RangeSample>) -> u32 {
     ranges.map_or(0, |ranges| ranges.count)
 }
@@ -78,9 +73,7 @@ pub async fn warn_of_risks(endpoints: &[String], dialer: &Dialer) {
     let judged = async {
         loop {
             match leader_now(endpoints, dialer).await {
-                Ok((_, leader)) if leader.tolerance.is_some() || is_too_old_to_judge(&leader) => {
-                    return leader;
-                }
+                Ok((_, leader)) if leader.tolerance.is_some() => return leader,
                 _ => sleep(PAUSE).await,
             }
         }

@@ -115,8 +115,6 @@ impl Core {
             match self.settle(ticket.attempt(true), key.clone(), attempts.avoid.take(), deadline).await {
                 Ok(Some(answer)) => return Ok(in_form_of(&request, answer)),
                 Ok(None) => return Err(attempts.trial.definite()),
-                // Nodes of the first release do not know `Settle`. There, another attempt of the write settles it, too.
-                Err(Error::Invalid { .. } | Error::NeedsUpgrade { .. }) if attempts.go_on() => {}
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
                 // If this client has got another name meanwhile, its session only looks as if it had ended.
                 Err(Error::Denied { message }) => {
@@ -217,8 +215,6 @@ struct Attempts {
     deadline: Instant,
     /// From this time on, a write with an unknown outcome is settled instead of retried.
     settle_from: Instant,
-    /// Whether the attempts ended early to leave time for settling.
-    ended_early: bool,
     /// The timeout of the next attempt. It doubles after each timeout, because the answer may just take longer.
     timeout: Duration,
     failures: u32,
@@ -253,7 +249,6 @@ impl Attempts {
             lane: core.router.lane(Place::of(request), now),
             deadline,
             settle_from: deadline - settling,
-            ended_early: false,
             timeout,
             failures: 0,
             election_failures: 0,
@@ -261,12 +256,6 @@ impl Attempts {
             avoid: None,
             reason: None,
         }
-    }
-
-    /// Uses the time reserved for settling for further attempts. Returns false if there is none left.
-    fn go_on(&mut self) -> bool {
-        self.settle_from = self.deadline;
-        std::mem::take(&mut self.ended_early)
     }
 
     /// Returns the time after which no further attempt is made.
@@ -286,7 +275,6 @@ impl Attempts {
     async fn next(&mut self, core: &Core, request: Request) -> Result<Next, Error> {
         let now = Instant::now();
         if now >= self.end() {
-            self.ended_early = self.end() < self.deadline;
             let error = self.reason.take().unwrap_or(Error::DeadlineExceeded);
             return Err(self.trial.in_doubt(error));
         }
@@ -343,7 +331,6 @@ impl Attempts {
         };
         let pause = backoff.pause_within(failures, left).map(|pause| pause.max(again.after));
         let Some(pause) = pause.filter(|pause| *pause < left) else {
-            self.ended_early = self.end() < self.deadline;
             return Err(again.error);
         };
         if again.costly && !core.budgets[self.lane].repeat(now) {

@@ -16,10 +16,9 @@ use proto::v1::{
 use crate::builder::Builder;
 use crate::call::{Core, mismatch};
 use crate::discover::members;
-use crate::entry::{EntryPage, EntryResponse};
 use crate::error::{Error, status_message};
-use crate::outcome::{ConditionalPutResponse, GetResponse, ScanResponse, WriteResponse};
 use crate::query::{Consistency, ReadFrom, Scan, Test, Write};
+use crate::response::{ConditionalPutResponse, GetResponse, ScanResponse, WriteResponse};
 use crate::scan::Pages;
 use crate::settle::Unsettled;
 use crate::timeout::Timeout;
@@ -97,17 +96,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<GetResponse, Error> {
-        let v1::GetResponse { value, timestamp, .. } = self.read_key(key.into(), false).await?;
-        Ok(GetResponse { value, timestamp })
-    }
-
-    /// Reads a key like [`Client::get`], and also returns its TTL.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub async fn get_entry(&self, key: impl Into<Bytes>) -> Result<EntryResponse, Error> {
-        let key = key.into();
-        Ok(EntryResponse::from_proto(key.clone(), self.read_key(key, false).await?))
+        self.read_key(key.into(), false).await.map(GetResponse::from_proto)
     }
 
     /// Reads a key like [`Client::get`], but returns no timestamp for further reads of the same state. That is faster
@@ -210,7 +199,7 @@ impl Client {
     /// Returns [`Error::Conflict`] if the condition of [`Write::when_unchanged`] does not hold. See [`Error`] for other
     /// errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
-        self.commit(None, write).await.map_err(Error::of_plain_write)
+        self.commit(None, write).await
     }
 
     /// Returns a timestamp at which every acknowledged write is visible, for [`Consistency::Snapshot`] and
@@ -226,8 +215,7 @@ impl Client {
     /// priority, it goes before younger transactions, and a conflict claims the keys of its operations for a moment.
     ///
     /// # Errors
-    /// Returns [`Error::CommitUnknown`], which names the write, in place of [`Error::OutcomeUnknown`]. Other errors are
-    /// those of [`Client::write`].
+    /// The same as for [`Client::write`].
     pub async fn commit(&self, priority: Option<Priority>, write: Write) -> Result<WriteResponse, Error> {
         let Write { conditions, operations, frees_space } = write;
         let claims_on_conflict = priority.is_some();
@@ -281,15 +269,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn scan(&self, scan: &Scan) -> Result<ScanResponse, Error> {
-        self.read_page(scan).await.map(ScanResponse::from_proto)
-    }
-
-    /// Like [`Client::scan`], but with the TTL of each key.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub async fn scan_entries(&self, scan: &Scan) -> Result<EntryPage, Error> {
-        self.read_page(scan).await.map(EntryPage::from_proto)
+        answer!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan).map(ScanResponse::from_proto)
     }
 
     /// Reads a range page by page. All pages show the state at the time of the first one.
@@ -423,10 +403,6 @@ impl Client {
         answer!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
     }
 
-    pub(crate) async fn read_page(&self, scan: &Scan) -> Result<v1::ScanResponse, Error> {
-        answer!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan)
-    }
-
     async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<v1::GetResponse, Error> {
         let consistency = self.consistency.to_proto();
         let get = GetRequest { key, consistency, omit_timestamp, keyspace: String::new() };
@@ -444,7 +420,7 @@ impl Client {
     }
 
     async fn change(&self, request: Request) -> Result<Answer, Error> {
-        self.core.write(request, self.deadline()).await.map_err(Error::of_plain_write)
+        self.core.write(request, self.deadline()).await
     }
 }
 
@@ -455,7 +431,7 @@ where
     F: Future<Output = Result<Answer, Error>>,
 {
     loop {
-        match call().await.map_err(Error::of_lease) {
+        match call().await {
             Err(Error::NeedsUpgrade { .. }) if Instant::now() + 2 * UPGRADE_PAUSE < deadline => {}
             result => return result,
         }

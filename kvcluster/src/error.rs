@@ -143,15 +143,15 @@ pub enum Error {
     /// The call did not complete within its deadline.
     #[error("no answer within the deadline")]
     DeadlineExceeded,
-    /// The write may have been done or may still be, even after later writes. The client asked what became of it until
-    /// the deadline, and no node could tell. [`Client::settle`](crate::Client::settle) asks again.
+    /// The write may have been done or may still be. This is rare: writes usually report [`Error::CommitUnknown`].
     #[error("the outcome of the write is unknown: {message}")]
     OutcomeUnknown {
         /// Why the client could not find out.
         message: String,
     },
-    /// Like [`Error::OutcomeUnknown`], for the commit of a transaction.
-    #[error("the outcome of commit {write} is unknown: {message}")]
+    /// The write or the transaction may have been done or may still be, even after later writes. The client asked what
+    /// became of it until the deadline, and no node could tell. [`Client::settle`](crate::Client::settle) asks again.
+    #[error("the outcome of the write is unknown: {message} (the name of the write is {write})")]
     CommitUnknown {
         /// What to pass to [`Client::settle`](crate::Client::settle).
         write: Unsettled,
@@ -205,37 +205,16 @@ impl Error {
         )
     }
 
-    /// Returns the error for a write that is no transaction. Programs for the first release expect this variant.
-    pub(crate) fn of_plain_write(self) -> Self {
-        match self {
-            Error::CommitUnknown { message, .. } => Error::OutcomeUnknown { message },
-            other => other,
-        }
-    }
-
-    /// Explains the refusal of a node that knows no leases. Only its text tells it from other invalid requests.
-    pub(crate) fn of_lease(self) -> Self {
-        let signs = ["an operation has no kind", "that this version does not know"];
-        match self {
-            Error::Invalid { message } if signs.iter().any(|sign| message.contains(sign)) => {
-                Self::unknown_to_node("TTLs")
-            }
-            other => other,
-        }
-    }
-
     /// Returns the error for a call that failed as a whole, outside a `Batch` stream.
     pub(crate) fn from_status(status: &tonic::Status, address: &str) -> Self {
         match status_detail(status, "kvcluster.v1.ErrorDetail") {
             Some(detail) => Self::from_detail(detail, address),
-            None if status.code() == tonic::Code::Unimplemented => Self::unknown_to_node("this call"),
+            None if status.code() == tonic::Code::Unimplemented => Error::NeedsUpgrade {
+                message: "a node runs a version that does not know this call: upgrade all members first"
+                    .to_owned(),
+            },
             None => Error::Unavailable { address: address.to_owned(), message: status_message(status) },
         }
-    }
-
-    fn unknown_to_node(what: &str) -> Self {
-        let message = format!("a node runs a version that does not know {what}: upgrade all members first");
-        Error::NeedsUpgrade { message }
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {

@@ -37,14 +37,13 @@ mod client;
 mod discover;
 mod distance;
 mod endpoints;
-mod entry;
 mod error;
 mod lane;
 mod link;
 mod locks;
-mod outcome;
 mod place;
 mod query;
+mod response;
 mod router;
 mod routes;
 mod scan;
@@ -58,15 +57,14 @@ mod watch;
 
 pub use builder::Builder;
 pub use client::Client;
-pub use entry::{Entry, EntryPage, EntryResponse};
 pub use error::{Error, status_detail, status_message};
 pub use locks::{Lock, Observer};
-pub use outcome::{ConditionFailure, ConditionalPutResponse, GetResponse, Row, ScanResponse, WriteResponse};
 pub use proto::v1::{
     ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, Priority,
     PutResponse, VersionedValue,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
+pub use response::{ConditionFailure, ConditionalPutResponse, GetResponse, Row, ScanResponse, WriteResponse};
 pub use scan::Pages;
 pub use settle::Unsettled;
 pub use tls::ClientSettings as Tls;

@@ -2,18 +2,16 @@
 
 use futures_util::Stream;
 use futures_util::stream::{self, TryStreamExt};
-use proto::v1;
 
 use crate::client::Client;
-use crate::entry::EntryPage;
 use crate::error::Error;
-use crate::outcome::{Row, ScanResponse};
 use crate::query::{Consistency, Scan};
+use crate::response::{Row, ScanResponse};
 
 /// The pages of a range, all of which show the same state. Created by [`Client::pages`].
 ///
 /// ```no_run
-/// # async fn example(client: kvcluster::Client) -> Result<(), client::Error> {
+/// # async fn example(client: kvcluster::Client) -> Result<(), kvcluster::Error> {
 /// let mut pages = client.pages(kvcluster::Scan::prefix("user/"));
 /// while let Some(page) = pages.next().await? {
 ///     for row in page.rows {
@@ -43,15 +41,11 @@ impl Pages {
     /// # Errors
     /// See [`Error`].
     pub async fn next(&mut self) -> Result<Option<ScanResponse>, Error> {
-        Ok(self.read().await?.map(ScanResponse::from_proto))
-    }
-
-    /// Like [`Pages::next`], but with the TTL of each key.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub async fn next_entries(&mut self) -> Result<Option<EntryPage>, Error> {
-        Ok(self.read().await?.map(EntryPage::from_proto))
+        let Some(scan) = &self.rest else { return Ok(None) };
+        let page = self.client.scan(scan).await?;
+        self.client = self.client.with_consistency(Consistency::Snapshot(page.timestamp));
+        self.rest = scan.after(&page);
+        Ok(Some(page))
     }
 
     /// Returns a stream of the rows of all pages.
@@ -60,19 +54,11 @@ impl Pages {
             stream::try_unfold(self, async |mut pages| Ok(pages.next().await?.map(|page| (page, pages))));
         pages.map_ok(|page| stream::iter(page.rows.into_iter().map(Ok))).try_flatten()
     }
-
-    async fn read(&mut self) -> Result<Option<v1::ScanResponse>, Error> {
-        let Some(scan) = &self.rest else { return Ok(None) };
-        let page = self.client.read_page(scan).await?;
-        self.client = self.client.with_consistency(Consistency::Snapshot(page.timestamp));
-        self.rest = scan.after(&page);
-        Ok(Some(page))
-    }
 }
 
 impl Scan {
     /// Returns the rest of the range after a page, or `None` if that was the last page.
-    fn after(&self, page: &v1::ScanResponse) -> Option<Scan> {
+    fn after(&self, page: &ScanResponse) -> Option<Scan> {
         let resume = page.resume.clone()?;
         let mut rest = self.clone();
         if self.limit != 0 {
@@ -92,9 +78,9 @@ mod tests {
 
     use super::*;
 
-    fn page(rows: usize, resume: Option<&'static str>) -> v1::ScanResponse {
+    fn page(rows: usize, resume: Option<&'static str>) -> ScanResponse {
         let resume = resume.map(|key| Bytes::from_static(key.as_bytes()));
-        v1::ScanResponse { rows: vec![v1::Row::default(); rows], resume, timestamp: 1, barrier: 0 }
+        ScanResponse { rows: vec![Row::default(); rows], resume, timestamp: 1, barrier: 0 }
     }
 
     #[test]

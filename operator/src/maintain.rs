@@ -16,8 +16,8 @@ use crate::caches::Caches;
 use crate::clock;
 use crate::error::Error;
 use crate::live::{Live, MANAGER, Object, described};
-use crate::objects::{self, annotations, labels, names, repair};
-use crate::observe::{Seen, Sight};
+use crate::objects::{self, labels, names, repair};
+use crate::observe::Seen;
 
 /// The field manager for the labels of pods and of their templates.
 const LABELLING_MANAGER: &str = "kvcluster-operator-labels";
@@ -48,7 +48,6 @@ impl Maintainer<'_> {
                 kept = kept.and(self.owner(set).await);
                 kept = kept.and(self.template_labels(set, plan.roles.get(node).copied()).await);
             }
-            kept = kept.and(self.hashes(sight).await);
         }
         if !plan.knows_members() {
             return kept;
@@ -172,34 +171,6 @@ impl Maintainer<'_> {
         let Some(patch) = patch else { return Ok(()) };
         let call = "label the template of StatefulSet";
         unless_race(self.live.merge::<StatefulSet>(call, LABELLING_MANAGER, &set.name_any(), patch).await)
-    }
-
-    /// Updates hashes from version 0.1.0, which hashed quantities as they were written. Otherwise, rewriting a quantity
-    /// without changing its value would restart the pod.
-    async fn hashes(self, sight: &Sight) -> Result<(), Error> {
-        let call = "set the template hash";
-        let renamed = |object: Option<&BTreeMap<String, String>>| {
-            objects::template::renamed(&self.live.cluster.spec, object?.get(annotations::TEMPLATE_HASH)?)
-        };
-        let mut kept = Ok(());
-        if let Some(set) = &sight.set
-            && let Some(hash) = renamed(set.metadata.annotations.as_ref())
-        {
-            let annotated = json!({ "annotations": { annotations::TEMPLATE_HASH: hash } });
-            let patch = json!({ "metadata": &annotated, "spec": { "template": { "metadata": &annotated } } });
-            let changed =
-                self.live.merge::<StatefulSet>(call, LABELLING_MANAGER, &set.name_any(), patch).await;
-            kept = unless_race(changed);
-        }
-        if let Some(pod) = &sight.pod
-            && let Some(hash) = renamed(pod.metadata.annotations.as_ref())
-        {
-            let annotated = json!({ "uid": pod.uid(), "annotations": { annotations::TEMPLATE_HASH: hash } });
-            let patch = json!({ "metadata": annotated });
-            let changed = self.live.merge::<Pod>(call, LABELLING_MANAGER, &pod.name_any(), patch).await;
-            kept = kept.and(unless_race(changed));
-        }
-        kept
     }
 
     /// Updates the labels of the pod of a node, which need not be a member.

@@ -177,9 +177,7 @@ fn numbers_count_by_their_value() {
 
     let (written, of_0_1_0) = (spec(json!("1000m"), "1.5Gi"), "9b0bd1732b0a03cb");
     assert!(objects::is_current(&written, of_0_1_0) && objects::is_current(&written, &hash));
-    assert_eq!(objects::template::renamed(&written, of_0_1_0), Some(hash.clone()));
-    assert_eq!(objects::template::renamed(&written, &hash), None);
-    assert_eq!(objects::template::renamed(&spec(json!("2"), "1.5Gi"), of_0_1_0), None);
+    assert!(!objects::is_current(&spec(json!("2"), "1.5Gi"), of_0_1_0));
 }
 
 #[test]

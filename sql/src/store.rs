@@ -79,8 +79,8 @@ impl ClusterStore {
         let answer = self.throttle.read(
             &span.start,
             Extent::Page,
-            || client.scan_entries(&scan),
-            |page| page.entries.iter().map(|row| row.key.len() + row.value.len()).sum(),
+            || client.scan(&scan),
+            |page| page.rows.iter().map(|row| row.key.len() + row.value.len()).sum(),
         );
         let answer = answer.await.map_err(sql_error)?;
         self.witness.check()?;
@@ -88,7 +88,7 @@ impl ClusterStore {
             true => Span { end: resume, ..span },
             false => Span { start: resume, ..span },
         });
-        let rows = answer.entries.into_iter().map(|row| (row.key, row.value)).collect();
+        let rows = answer.rows.into_iter().map(|row| (row.key, row.value)).collect();
         Ok((
             Page { rows, rest: rest.filter(|rest| rest.start < rest.end) },
             Moment { timestamp: answer.timestamp, barrier: answer.barrier },
@@ -117,11 +117,11 @@ impl Store for ClusterStore {
             let answer = self.throttle.read(
                 &key,
                 Extent::Key,
-                || client.get_entry(key.clone()),
-                |found| found.entry.as_ref().map_or(0, |entry| entry.value.len()),
+                || client.get(key.clone()),
+                |found| found.value.as_ref().map_or(0, |found| found.value.len()),
             );
             let answer = answer.await.map_err(sql_error)?;
-            let (value, written) = answer.entry.map(|found| (found.value, found.version)).unzip();
+            let (value, written) = answer.value.map(|found| (found.value, found.version)).unzip();
             if let Some(earlier) = earlier {
                 self.witness.saw(&earlier, Version { value: value.clone(), written });
             }

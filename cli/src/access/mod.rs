@@ -74,13 +74,7 @@ pub async fn run(args: AccessArgs, dialer: &Dialer, format: Format) -> Result<Ex
 }
 
 async fn get_policy(node: &mut Node) -> Result<GetPolicyResponse, Failure> {
-    let answer = node.security.get_policy(GetPolicyRequest {}).await.map_err(|status| match status.code() {
-        Code::Unimplemented => {
-            Failure::Refused("the leader has no access control: upgrade all members first".into())
-        }
-        _ => refusal(status),
-    });
-    Ok(answer?.into_inner())
+    Ok(node.security.get_policy(GetPolicyRequest {}).await.map_err(refusal)?.into_inner())
 }
 
 async fn policy_of(node: &mut Node) -> Result<(Policy, SecurityStatus), Failure> {

@@ -22,7 +22,7 @@ use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, tell};
 use crate::placement::{drain_of, is_live, is_split, warn_of_fewer_copies};
-use crate::tolerance::{is_too_old_to_judge, warn_of_risks};
+use crate::tolerance::warn_of_risks;
 
 const HELP: &str = "\
 If the cluster has been split, the ranges of the member move to other nodes first, which takes as long as copying them. \
@@ -114,7 +114,6 @@ impl Remove {
         loop {
             let (asked, status) = leader(endpoints, dialer).await?;
             if !(self.gone && is_split(&status) && is_live(&status, node)) {
-                self.check_for_older_leader(&status)?;
                 return Ok((asked, status));
             }
             // It takes the leader a moment to notice a failure.
@@ -125,20 +124,6 @@ impl Remove {
             }
             sleep(PAUSE).await;
         }
-    }
-
-    /// A leader of version 0.1.0 gives up any node, and does not say which ones its ranges need.
-    fn check_for_older_leader(&self, leader: &NodeStatusResponse) -> Result<(), Failure> {
-        let is_unchecked =
-            self.gone && !self.accept_data_loss && is_split(leader) && is_too_old_to_judge(leader);
-        if is_unchecked && leader.placement.as_ref().is_none_or(|placement| placement.unavailable > 0) {
-            return Err(Failure::Refused(format!(
-                "ranges may be unavailable and need node {}: see `kvctl ranges`, and first bring back the nodes that \
-                 are only down. {INSIST}",
-                self.node
-            )));
-        }
-        Ok(())
     }
 
     async fn call(&self, leader: &mut Node, status: &NodeStatusResponse) -> Result<ChangeResponse, Status> {
@@ -188,25 +173,4 @@ fn unfinished(node: u64, why: impl Display) -> Failure {
         "the removal of node {node} has not finished, and it may be a learner by now: {why}. Keep it running and repeat \
          the command, or call the removal off with `kvctl admin drain {node} --cancel`"
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use proto::admin::v1::{Placement, RangeCounts};
-
-    use super::*;
-
-    #[test]
-    fn an_older_leader_is_not_asked_to_give_up_a_node_while_ranges_are_unavailable() {
-        let is_refused = |unavailable, accept_data_loss| {
-            let leader = NodeStatusResponse {
-                version: "0.1.0".to_owned(),
-                ranges: Some(RangeCounts { split: true, ..RangeCounts::default() }),
-                placement: Some(Placement { unavailable, ..Placement::default() }),
-                ..NodeStatusResponse::default()
-            };
-            Remove { node: 2, gone: true, accept_data_loss }.check_for_older_leader(&leader).is_err()
-        };
-        assert!(is_refused(1, false) && !is_refused(1, true) && !is_refused(0, false));
-    }
 }

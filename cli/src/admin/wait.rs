@@ -60,7 +60,6 @@ fn remaining(
     if let Some(own) = member.ranges.filter(|own| own.behind > 0) {
         return Ok(Some(of_ranges(own, member)));
     }
-    // With a short log, a leader of version 0.1.0 counts a member as caught up before it has copied the snapshot.
     Ok(if let Some(text) = copied(done, total) {
         Some(Progress { task: Task::Copy, done, total, text })
     } else if seen.receives_snapshot || member.receiving_snapshot {
@@ -129,7 +128,7 @@ mod tests {
         assert_eq!(task(NodeStatusResponse::default()), follows);
         let caught_up = MemberProgress { caught_up: true, ..behind };
         assert_eq!(does(caught_up, &NodeStatusResponse::default()), None);
-        assert!(does(caught_up, &copying(500, 2_000)).is_some(), "the leader has version 0.1.0");
+        assert!(does(caught_up, &copying(500, 2_000)).is_some(), "the member is still copying");
     }
 
     #[test]

@@ -153,8 +153,8 @@ impl Cluster for Source {
             self.client.with_consistency(Consistency::Snapshot(timestamp)),
             Scan::range(keys.start.clone(), keys.end.clone()),
         );
-        let page = client.scan_entries(&scan).await.map_err(of_cluster)?;
-        let rows = page.entries.into_iter().map(|of| row(of.key, of.version, Some(of.value), of.ttl));
+        let page = client.scan(&scan).await.map_err(of_cluster)?;
+        let rows = page.rows.into_iter().map(|of| row(of.key, of.version, Some(of.value), of.ttl));
         Ok(Page { rows: rows.collect(), closed: timestamp, resume: page.resume })
     }
 

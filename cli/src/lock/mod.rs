@@ -105,13 +105,14 @@ async fn acquire(
         return Ok(Some(lock));
     }
     let name = quoted(&key, format.hex);
-    if let Some(holder) = client.get_entry(key.clone()).await?.entry {
+    let found = client.get(key.clone()).await?;
+    if let Some(holder) = found.value {
         if std::env::var(TOKEN_VARIABLE).is_ok_and(|token| token == holder.version.to_string()) {
             return Err(Failure::Usage(format!(
                 "this command already runs under the lock {name}, and would wait for itself"
             )));
         }
-        match holder.ttl {
+        match found.ttl {
             Some(_) => tell(format!("the lock {name} is held by {}", quoted(&holder.value, format.hex))),
             None => {
                 tell(format!("{name} has a value without a TTL, so it is taken until somebody deletes it"))

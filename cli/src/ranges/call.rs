@@ -47,11 +47,6 @@ impl<'a, Client: Clone> Nodes<'a, Client> {
         Self { connect, feature, endpoints, dialer, clients: RefCell::default(), turn: Cell::new(0) }
     }
 
-    /// Returns the same nodes, for calls that belong to a later feature of their service.
-    pub fn needing(&self, feature: &'static str) -> Self {
-        Self::of(self.connect, feature, self.endpoints.clone(), self.dialer)
-    }
-
     /// Returns the status of the cluster's leader. Waits if there is none yet.
     pub async fn leader(&self) -> Result<NodeStatusResponse, Failure> {
         Ok(leader(&self.endpoints, self.dialer).await?.1)

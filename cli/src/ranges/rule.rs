@@ -134,7 +134,6 @@ async fn list(nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
 
 /// Changes regions or rules.
 pub async fn change(nodes: &Nodes<'_>, request: &SetRegionsRequest) -> Result<(), Failure> {
-    let nodes = nodes.needing("regions");
     nodes.change(&mut None, async |mut node| node.set_regions(request.clone()).await).await.map(drop)
 }
 

@@ -80,7 +80,7 @@ async fn copy(
     progress: &ProgressBar,
 ) -> Result<u64, Failure> {
     let mut pages = client.pages(Scan::all());
-    let mut next = pages.next_entries().await?;
+    let mut next = pages.next().await?;
     let timestamp = next.as_ref().map_or(0, |first| first.timestamp);
     // Any further page may have to wait for longer than old versions are kept.
     if next.as_ref().is_some_and(|first| first.resume.is_some()) {
@@ -88,11 +88,11 @@ async fn copy(
     }
     let copying = async {
         while let Some(page) = next {
-            for row in &page.entries {
+            for row in &page.rows {
                 writer.add(&row.key, &row.value, row.ttl)?;
             }
             progress.set_position(writer.rows());
-            next = pages.next_entries().await?;
+            next = pages.next().await?;
         }
         Ok(timestamp)
     };

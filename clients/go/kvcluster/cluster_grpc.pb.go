@@ -32,7 +32,7 @@ const (
 type ClusterClient interface {
 	// Returns the members, their addresses and the leader, as far as this node knows them.
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error)
-	// Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call.
+	// Returns how many ranges there are, and how far this node is with its replicas.
 	GetProgress(ctx context.Context, in *GetProgressRequest, opts ...grpc.CallOption) (*GetProgressResponse, error)
 	// Returns which node leads which keys, as far as this node knows. This is only a hint: any node accepts any request,
 	// but the leader of its key saves a hop. Takes the same credential as the calls of Kv.
@@ -85,7 +85,7 @@ func (c *clusterClient) GetRoutes(ctx context.Context, in *GetRoutesRequest, opt
 type ClusterServer interface {
 	// Returns the members, their addresses and the leader, as far as this node knows them.
 	GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error)
-	// Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call.
+	// Returns how many ranges there are, and how far this node is with its replicas.
 	GetProgress(context.Context, *GetProgressRequest) (*GetProgressResponse, error)
 	// Returns which node leads which keys, as far as this node knows. This is only a hint: any node accepts any request,
 	// but the leader of its key saves a hop. Takes the same credential as the calls of Kv.

@@ -177,7 +177,7 @@ type Attempt struct {
 	// of them that has not taken effect by then never will. On a cluster that has been split, one with keys in another
 	// range may still take effect, at most once: use Settle to rule that out. Must not exceed `number`.
 	AcknowledgedBelow uint64 `protobuf:"varint,3,opt,name=acknowledged_below,json=acknowledgedBelow,proto3" json:"acknowledged_below,omitempty"`
-	// Whether the outcome of an earlier attempt is unknown. Only nodes of the first release use this field.
+	// Whether the outcome of an earlier attempt is unknown. Nodes no longer use this field.
 	Retry         bool `protobuf:"varint,4,opt,name=retry,proto3" json:"retry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -756,7 +756,7 @@ type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The value of the key. Absent if the key has no value.
 	Value *VersionedValue `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
-	// The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores.
+	// The timestamp of the state that was read. 0 if the request set `omit_timestamp`.
 	Timestamp uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	// The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left.
 	TtlMillis uint64 `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
@@ -5666,8 +5666,7 @@ func (*GivenUp) Descriptor() ([]byte, []int) {
 	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
 }
 
-// Some members run a version that does not know the call. Nodes of the first release do not send this message: they
-// return UNIMPLEMENTED without an ErrorDetail, or `invalid` if another node forwarded the call to them.
+// Some members run a version that does not know the call.
 type NeedsUpgrade struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster version that the call needs.

@@ -225,7 +225,6 @@ impl Gate {
             None if self.enforces() && !planted(Mutant::NamelessIsAnonymous) => {
                 return Err(Refusal::Nameless);
             }
-            // Version 0.1.0 sends no names.
             None => Caller::Anonymous,
         };
         if !planted(Mutant::ForwardedUnchecked) {

@@ -9,8 +9,8 @@ use super::Lock;
 use super::lease::Lease;
 use crate::client::Client;
 use crate::error::Error;
-use crate::outcome::WriteResponse;
 use crate::query::{Test, Write};
+use crate::response::WriteResponse;
 use crate::settle::Unsettled;
 use crate::timeout::LONGEST;
 use crate::watch::Watch;
@@ -125,11 +125,10 @@ impl Candidate {
         let put = Write::new().when(self.key.clone(), Test::Absent);
         let put = put.put_with_ttl(self.key.clone(), self.value.clone(), self.ttl);
         let mut sent = Instant::now();
-        let answer = self.client.commit(None, put).await.map_err(|error| {
-            if let Error::CommitUnknown { write, .. } = &error {
+        let answer = self.client.commit(None, put).await.inspect_err(|error| {
+            if let Error::CommitUnknown { write, .. } = error {
                 tokio::spawn(self.clone().withdraw(write.clone()));
             }
-            error.of_plain_write()
         })?;
         if answer.failure.is_some() {
             return Ok(Tried::Taken(answer.timestamp));

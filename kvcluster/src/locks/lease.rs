@@ -10,8 +10,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep_until, timeout_at};
 
 use crate::client::Client;
 use crate::error::Error;
-use crate::outcome::WriteResponse;
 use crate::query::{Test, Write};
+use crate::response::WriteResponse;
 use crate::timeout::Timeout;
 
 /// The share of the TTL for which a lease is relied on. A tenth is left for clocks that run at different speeds, and a

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use tokio::task::JoinHandle;
 
 use crate::error::Error;
-use crate::outcome::WriteResponse;
 use crate::query::Write;
+use crate::response::WriteResponse;
 use crate::transaction::{Committed, Transaction};
 use lease::{Lease, Trust};
 pub use observer::Observer;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use proto::v1::{self, WatchResponse};
 
-use crate::entry::ttl;
 use crate::error::Error;
+use crate::response::ttl;
 
 /// The limit for the events that wait for a checkpoint. They are those of one transaction, which is far smaller.
 const MAX_HELD_BYTES: usize = 1 << 30;

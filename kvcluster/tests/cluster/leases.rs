@@ -23,9 +23,9 @@ async fn a_lease_shows_its_ttl_and_expires_after_its_last_renewal() {
         Ok(())
     });
     written.await.unwrap();
-    let entries = client.scan_entries(&Scan::all()).await.unwrap().entries;
-    assert_eq!(Vec::from_iter(entries.iter().map(|entry| entry.ttl)), [Some(LONG), None]);
-    assert_eq!(client.get_entry("a").await.unwrap().entry.as_ref(), entries.first());
+    let rows = client.scan(&Scan::all()).await.unwrap().rows;
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.ttl)), [Some(LONG), None]);
+    assert_eq!(client.get("a").await.unwrap().ttl, Some(LONG));
 
     let mut watcher = client.watch(Watch::key("k")).await.unwrap();
     let version = client.put_with_ttl("k", "v", SHORT).await.unwrap().timestamp;

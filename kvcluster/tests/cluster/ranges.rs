@@ -14,8 +14,7 @@ async fn reads_and_writes_cross_splits() {
     }
     let write = Write::new().when("z", Test::Exists).when("b", Test::Absent).put("e", "").put("b", "");
     assert_eq!(client.write(write.clone()).await.unwrap().failure, None);
-    // Programs for the first release may name all fields.
-    let ConditionFailure { index, current } = client.write(write).await.unwrap().failure.unwrap();
+    let ConditionFailure { index, current, .. } = client.write(write).await.unwrap().failure.unwrap();
     assert!(index == 1 && current.is_some());
     assert_eq!(client.delete_range("b", "m").await.unwrap().deleted, 2);
 

@@ -1,4 +1,3 @@
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -7,7 +6,7 @@ use proto::v1::batch_item::Request as Item;
 use proto::v1::batch_result::Result as Answer;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
-    Attempt, Busy, Invalid, NoLeader, NotLeader, PutResponse, SessionExpired, SettleResponse, WriteResponse,
+    Attempt, Busy, NoLeader, NotLeader, PutResponse, SessionExpired, SettleResponse, WriteResponse,
 };
 use testing::wait_until;
 
@@ -114,24 +113,7 @@ async fn writes_are_settled_before_their_outcome_is_called_unknown() {
     let (_, gone) = settled_as(error(Kind::SessionExpired(SessionExpired {}))).await;
     assert_eq!(gone.unwrap_err(), Error::SessionExpired);
     let (_, silent) = settled_as(Act::Silence).await;
-    assert!(matches!(silent.unwrap_err(), Error::OutcomeUnknown { .. }));
-}
-
-#[tokio::test]
-async fn writes_are_retried_if_the_node_does_not_know_settle() {
-    let settled = AtomicBool::new(false);
-    let script = move |_: usize, item: &Item| match item {
-        Item::Settle(_) => {
-            settled.store(true, Ordering::Relaxed);
-            error(Kind::Invalid(Invalid {}))
-        }
-        _ if settled.load(Ordering::Relaxed) => done(),
-        _ => Act::Silence,
-    };
-    let node = Node::start(script).await;
-    let builder = node.builder().attempt_timeout(Duration::from_millis(200));
-    let client = builder.deadline(Duration::from_secs(2)).connect().await.unwrap();
-    assert_eq!(client.put("k", "v").await.unwrap().timestamp, 9);
+    assert!(matches!(silent.unwrap_err(), Error::CommitUnknown { .. }));
 }
 
 #[tokio::test]

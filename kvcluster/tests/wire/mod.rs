@@ -7,6 +7,5 @@ mod locks;
 mod multiplexing;
 mod node;
 mod ranges;
-mod released;
 mod transactions;
 mod watches;

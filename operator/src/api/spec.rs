@@ -196,8 +196,7 @@ pub struct KvClusterSpec {
     #[x_kube(validation = regions::are_labels(), validation = regions::are_distinct())]
     pub regions: Vec<String>,
 
-    /// Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
-    /// newer than version 0.1.0.
+    /// Where the keys are split into ranges. Changing this restarts no member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranges: Option<RangesSpec>,
 
@@ -296,8 +295,7 @@ pub struct KvClusterSpec {
     )]
     pub snapshot_bytes_per_second: Option<u64>,
 
-    /// Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
-    /// version 0.1.0 do not start if this is set.
+    /// Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(
         validation = Rule::new("self == 0 || self >= 1048576")
@@ -306,7 +304,6 @@ pub struct KvClusterSpec {
     pub split_bytes: Option<u64>,
 
     /// Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.
-    /// Members of version 0.1.0 do not start if this is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_requests_per_second: Option<u64>,
 

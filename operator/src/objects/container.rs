@@ -34,7 +34,7 @@ pub(super) fn container(cluster: &KvCluster, node: u64, platform: Platform) -> C
         resources: Some(resources::resources(spec.resources.as_ref())),
         volume_mounts: Some(vec![
             VolumeMount { name: VOLUME.into(), mount_path: MOUNT.into(), ..VolumeMount::default() },
-            // The node looks there by itself. Version 0.1.0 would refuse a setting for it.
+            // The node looks there by itself.
             VolumeMount {
                 name: TLS_VOLUME.into(),
                 mount_path: tls::certificates::files::FOLDER.into(),

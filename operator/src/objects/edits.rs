@@ -62,7 +62,7 @@ pub fn acceptance(stored: &StatefulSet) -> Option<Value> {
 #[must_use]
 pub fn are_in(live: &StatefulSet) -> bool {
     let Some(found) = applied(live) else { return false };
-    // Version 0.1.0 recorded nothing.
+    // A StatefulSet that the first operator created may have no record.
     let noted = live.annotations().get(annotations::APPLIED);
     let noted: Option<Value> = noted.and_then(|noted| serde_json::from_str(noted).ok());
     noted.is_some_and(|noted| difference(&found, &noted).is_some())

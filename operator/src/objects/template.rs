@@ -24,17 +24,11 @@ pub fn template_hash(spec: &KvClusterSpec) -> String {
     hash(&inputs)
 }
 
-/// Whether a pod with this hash matches the spec. Version 0.1.0 hashed quantities as they were written.
+/// Whether a pod with this hash matches the spec. The pods of a paused cluster may still have a hash from the first
+/// operator, which hashed quantities as they were written.
 #[must_use]
 pub fn is_current(spec: &KvClusterSpec, found: &str) -> bool {
     found == template_hash(spec) || found == hash(&inputs(spec))
-}
-
-/// Returns the replacement for the hash `found` if version 0.1.0 computed it from the same settings. `None` if it does
-/// not change.
-#[must_use]
-pub fn renamed(spec: &KvClusterSpec, found: &str) -> Option<String> {
-    Some(template_hash(spec)).filter(|hash| hash != found && is_current(spec, found))
 }
 
 fn hash(inputs: &Value) -> String {

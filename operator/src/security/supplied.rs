@@ -83,7 +83,7 @@ async fn tidied(live: Live<'_>, name: &str) -> Result<Secret, String> {
         if text.len() > MOST_BYTES {
             return Err(format!("{entry} is larger than {} KiB", MOST_BYTES >> 10));
         }
-        // Members of version 0.1.0 cannot read indented or joined lines.
+        // Clients get these files too, and many cannot read indented or joined lines.
         bytes.0 = tls::certificates::tidy(text.as_bytes()).into_bytes();
     }
     Ok(found)

@@ -437,13 +437,13 @@ async fn claims_lose_the_label_of_an_earlier_version_whether_their_cluster_exist
 
 /// Version 0.1.0 hashed quantities as they were written.
 #[tokio::test]
-async fn a_member_of_an_earlier_version_is_not_restarted_for_numbers_that_are_written_in_another_way() {
+async fn a_member_with_the_hash_of_the_first_operator_is_not_restarted() {
     const OLD: &str = "9b0bd1732b0a03cb";
     let world = World::new().await;
     let (api, mut memory) = (&world.api, Memory::default());
     let written =
         |cpu: Value, memory: &str| json!({ "requests": { "cpu": cpu }, "limits": { "memory": memory } });
-    let mut now = cluster(json!({ "replicas": 1, "resources": written(json!("1000m"), "1.5Gi") }));
+    let now = cluster(json!({ "replicas": 1, "resources": written(json!("1000m"), "1.5Gi") }));
     api.put(CLUSTER, &now);
     member(api, &now, 1, &leader(&[1]).await);
     let (set, pod) = (format!("{SETS}/kv-m1"), format!("{PODS}/kv-m1-0"));
@@ -454,19 +454,13 @@ async fn a_member_of_an_earlier_version_is_not_restarted_for_numbers_that_are_wr
         *object.pointer_mut(&place(pointer)).unwrap() = json!(OLD);
         api.put(path, &object);
     }
-    world.pass(&mut memory).await.unwrap();
-    for (path, pointer) in places {
-        let hash = api.get(path).unwrap().pointer(&place(pointer)).cloned().unwrap();
-        assert_eq!(hash, template_hash(&now.spec), "{path}{pointer}");
+    for _ in 0..3 {
+        world.pass(&mut memory).await.unwrap();
     }
-
-    now.spec.resources = serde_json::from_value(written(json!(1), "1536Mi")).unwrap();
-    api.put(CLUSTER, &now);
-    memory.passes.status_written = None;
-    world.pass(&mut memory).await.unwrap();
-    api.changes();
-    world.pass(&mut memory).await.unwrap();
-    assert_eq!(api.changes(), Vec::<String>::new());
+    for (path, pointer) in places {
+        assert_eq!(api.get(path).unwrap().pointer(&place(pointer)).unwrap(), OLD, "{path}{pointer}");
+    }
+    assert_eq!(condition(api, "Progressing").unwrap()["status"], "False");
 }
 
 #[tokio::test]
@@ -502,7 +496,7 @@ async fn the_status_explains_why_an_action_was_refused() {
     }
 }
 
-/// Nodes of version 0.1.0 do not report their address.
+/// Here the nodes do not report their addresses.
 #[tokio::test]
 async fn a_leader_at_the_earlier_address_of_another_member_is_named_in_the_status() {
     let world = World::new().await;

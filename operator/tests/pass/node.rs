@@ -25,7 +25,7 @@ pub struct FakeNode {
     status: Arc<Mutex<pb::NodeStatusResponse>>,
     /// The API server with its Secret, and the path of that.
     secret: Arc<Mutex<Option<(FakeApi, String)>>>,
-    /// Whether it ignores its Secret, like the first release.
+    /// Whether it ignores its Secret, like a node whose pod does not mount it.
     pub lacks_tls: Arc<AtomicBool>,
     /// The number of connections without TLS so far.
     pub plain_connections: Arc<AtomicUsize>,

@@ -109,7 +109,7 @@ pub fn the_leader_of_the_latest_term_of_this_cluster_is_believed() {
     assert_eq!(leader(None), None);
 }
 
-/// Version 0.1.0 does not report its address, so its answer also counts for a member whose deleted pod had the address
+/// If a node does not report its address, its answer also counts for a member whose deleted pod had the address
 /// before.
 #[test]
 pub fn a_leader_is_believed_at_whatever_address_it_answers() {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use kvcluster::{Client, Row, Scan};
+use kvcluster::{Client, Scan};
 use proto::v1::kv_client::KvClient;
-use proto::v1::{Consistency, ScanRequest, consistency};
+use proto::v1::{Consistency, Row, ScanRequest, consistency};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -62,11 +62,7 @@ async fn read(address: &str, mut at: Option<u64>) -> Option<Snapshot> {
         let request = ScanRequest { start, end: end.clone(), consistency, ..ScanRequest::default() };
         let page = node.scan(request).await.ok()?.into_inner();
         at.get_or_insert(page.timestamp);
-        rows.extend(page.rows.into_iter().map(|row| Row {
-            key: row.key,
-            value: row.value,
-            version: row.version,
-        }));
+        rows.extend(page.rows);
         next = page.resume;
     }
     Some(Snapshot { timestamp: at?, rows })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kvcluster::Row;
+use proto::v1::Row;
 
 /// Number of accounts. One without a key holds 0, and they may be overdrawn, so the total is always 0.
 pub const ACCOUNTS: u32 = 40;
@@ -74,7 +74,7 @@ mod tests {
             let row = |(key, change): (String, i64)| Row {
                 key: key.into(),
                 value: (change * times).to_string().into(),
-                version: 1,
+                ..Row::default()
             };
             transfer(None).changes().map(row)
         };

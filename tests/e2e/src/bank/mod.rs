@@ -54,7 +54,8 @@ pub async fn run(endpoints: Vec<String>, stop: watch::Receiver<bool>) -> Result<
     let (transfers, audited) = tokio::join!(clients, audit::keep_auditing(&client, &stop));
     progress.abort();
     let transfers = transfers.concat();
-    let rows: Vec<_> = client.pages(Scan::prefix(PREFIX)).rows().try_collect().await?;
+    let row = |row: kvcluster::Row| proto::v1::Row { key: row.key, value: row.value, ..Default::default() };
+    let rows: Vec<_> = client.pages(Scan::prefix(PREFIX)).rows().map_ok(row).try_collect().await?;
     let count = |is_done| transfers.iter().filter(|transfer| transfer.is_done == is_done).count();
     Ok(BankReport {
         transfers: count(Some(true)),

@@ -64,7 +64,7 @@ class ClusterServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetProgress(self, request, context):
-        """Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call.
+        """Returns how many ranges there are, and how far this node is with its replicas.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

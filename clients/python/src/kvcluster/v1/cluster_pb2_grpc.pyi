@@ -36,7 +36,7 @@ class ClusterStub:
     GetCluster: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.GetClusterRequest, _cluster_pb2.GetClusterResponse]
     """Returns the members, their addresses and the leader, as far as this node knows them."""
     GetProgress: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.GetProgressRequest, _cluster_pb2.GetProgressResponse]
-    """Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call."""
+    """Returns how many ranges there are, and how far this node is with its replicas."""
     GetRoutes: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.GetRoutesRequest, _cluster_pb2.GetRoutesResponse]
     """Returns which node leads which keys, as far as this node knows. This is only a hint: any node accepts any request,
     but the leader of its key saves a hop. Takes the same credential as the calls of Kv.
@@ -50,7 +50,7 @@ class ClusterAsyncStub(ClusterStub):
     GetCluster: _aio.UnaryUnaryMultiCallable[_cluster_pb2.GetClusterRequest, _cluster_pb2.GetClusterResponse]  # type: ignore[assignment]
     """Returns the members, their addresses and the leader, as far as this node knows them."""
     GetProgress: _aio.UnaryUnaryMultiCallable[_cluster_pb2.GetProgressRequest, _cluster_pb2.GetProgressResponse]  # type: ignore[assignment]
-    """Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call."""
+    """Returns how many ranges there are, and how far this node is with its replicas."""
     GetRoutes: _aio.UnaryUnaryMultiCallable[_cluster_pb2.GetRoutesRequest, _cluster_pb2.GetRoutesResponse]  # type: ignore[assignment]
     """Returns which node leads which keys, as far as this node knows. This is only a hint: any node accepts any request,
     but the leader of its key saves a hop. Takes the same credential as the calls of Kv.
@@ -73,7 +73,7 @@ class ClusterServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_pb2.GetProgressRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_pb2.GetProgressResponse, _abc.Awaitable[_cluster_pb2.GetProgressResponse]]:
-        """Returns how many ranges there are, and how far this node is with its replicas. Version 0.1.0 lacks this call."""
+        """Returns how many ranges there are, and how far this node is with its replicas."""
 
     @_abc_1.abstractmethod
     def GetRoutes(

@@ -99,7 +99,7 @@ class Attempt(_message.Message):
     range may still take effect, at most once: use Settle to rule that out. Must not exceed `number`.
     """
     retry: _builtins.bool
-    """Whether the outcome of an earlier attempt is unknown. Only nodes of the first release use this field."""
+    """Whether the outcome of an earlier attempt is unknown. Nodes no longer use this field."""
     def __init__(
         self,
         *,
@@ -363,7 +363,7 @@ class GetResponse(_message.Message):
     TTL_MILLIS_FIELD_NUMBER: _builtins.int
     BARRIER_FIELD_NUMBER: _builtins.int
     timestamp: _builtins.int
-    """The timestamp of the state that was read. 0 if the request set `omit_timestamp`, which version 0.1.0 ignores."""
+    """The timestamp of the state that was read. 0 if the request set `omit_timestamp`."""
     ttl_millis: _builtins.int
     """The TTL that the value was put with, in milliseconds. 0: it has none. This is not the time that is left."""
     barrier: _builtins.int
@@ -2638,9 +2638,7 @@ Global___GivenUp: _TypeAlias = GivenUp  # noqa: Y015
 
 @_typing.final
 class NeedsUpgrade(_message.Message):
-    """Some members run a version that does not know the call. Nodes of the first release do not send this message: they
-    return UNIMPLEMENTED without an ErrorDetail, or `invalid` if another node forwarded the call to them.
-    """
+    """Some members run a version that does not know the call."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
