@@ -21,7 +21,7 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     // Ranges that were split off while there was a single voter are still being copied. Those that are stuck must not
     // keep clients from the others.
     let is_stuck = observed.placement().is_some_and(|places| places.unavailable > 0 || places.blocked > 0);
-    if ranges::awaited(observed, members).is_some() && !is_stuck && !planted(Mutant::AvailableBeforeCopies) {
+    if ranges::awaited(observed, members).is_some() && !is_stuck {
         return Step::Done;
     }
     Step::Act(Action::RecordAvailable, "all voters are ready".to_owned())

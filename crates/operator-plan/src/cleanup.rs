@@ -52,9 +52,8 @@ fn take_down(observed: &Observed, node: NodeId, objects: &MemberObjects) -> Step
             _ => Step::Act(Action::ScaleSet { node, uid, replicas: 0 }, why),
         };
     }
-    let may_be_needed = observed.is_split()
-        && observed.placement().is_none_or(|placement| placement.unavailable > 0)
-        && !planted(Mutant::LastCopyDeleted);
+    let may_be_needed =
+        observed.is_split() && observed.placement().is_none_or(|placement| placement.unavailable > 0);
     match own {
         Some(_) if may_be_needed => {
             Step::Wait(format!("the volume of member {node} is deleted once every range has a majority"))

@@ -48,7 +48,7 @@ impl Observed {
     #[must_use]
     pub fn has_claim(&self, node: NodeId, live: Option<&Uid>) -> bool {
         let claim = self.objects.get(&node).and_then(|objects| objects.claim.as_ref());
-        claim.map(|claim| &claim.uid) == live || planted(Mutant::ListedClaimsBelieved)
+        claim.map(|claim| &claim.uid) == live
     }
 
     /// Returns a member other than `node` whose pod has been deleted or replaced since it was listed; such a member may
@@ -60,7 +60,7 @@ impl Observed {
         let is_same = |other: NodeId, uid: &Uid, deleting: bool| {
             live.get(&other).is_some_and(|live| (&live.0, live.1) == (uid, deleting))
         };
-        let mut others = pods.filter(|(other, _)| *other != node && !planted(Mutant::ListedPodsBelieved));
+        let mut others = pods.filter(|(other, _)| *other != node);
         others.find(|(other, pod)| !is_same(*other, &pod.uid, pod.deleting)).map(|(other, _)| other)
     }
 
@@ -78,7 +78,7 @@ impl Observed {
                 && (!now.must_run(node) || then.must_run(node))
                 && able(then, node).is_subset(&able(now, node))
         };
-        live.is_some_and(is_same) || planted(Mutant::LeaderNotAskedAgain) || planted(Mutant::RestartsSeveral)
+        live.is_some_and(is_same) || planted(Mutant::RestartsSeveral)
     }
 }
 
@@ -100,6 +100,6 @@ impl Uid {
     /// object is gone.
     #[must_use]
     pub fn is_of(&self, live: Option<&str>) -> bool {
-        live.is_some_and(|live| live == self.0 || planted(Mutant::AnyIncarnation))
+        live.is_some_and(|live| live == self.0)
     }
 }

@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::mutant::{Mutant, planted};
-
 /// Number of consecutive repairs without a pause.
 const AT_ONCE: u32 = 3;
 /// Pause before the next repair. It doubles with each further repair.
@@ -35,9 +33,7 @@ impl Contests {
         };
         let doublings = contest.repairs.saturating_sub(AT_ONCE).min(16);
         let pause = FIRST_PAUSE.saturating_mul(1 << doublings).min(LONGEST_PAUSE);
-        contest.repairs < AT_ONCE
-            || now.saturating_sub(contest.last) >= pause
-            || planted(Mutant::ContestEndless)
+        contest.repairs < AT_ONCE || now.saturating_sub(contest.last) >= pause
     }
 
     /// Records that the object was repaired.

@@ -5,14 +5,13 @@
 
 use crate::action::{Action, Change};
 use crate::members::{MOST_CHANGES, Members, voters_of};
-use crate::mutant::{Mutant, planted};
 use crate::observed::{MemberView, Observed, Role};
 use crate::plan::Step;
 use crate::{grow, repair};
 
 /// Takes a member back if too few would remain without it.
 pub(crate) fn cancel(observed: &Observed, members: &Members<'_>) -> Step {
-    let Some(view) = members.changeable().filter(|_| !planted(Mutant::DecommissionNeverCancelled)) else {
+    let Some(view) = members.changeable() else {
         return Step::Done;
     };
     let are_too_few = members.staying().count() < observed.spec.replicas as usize;
@@ -33,7 +32,7 @@ pub(crate) fn cancel(observed: &Observed, members: &Members<'_>) -> Step {
 pub(crate) fn finish(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     let is_due = |member: &&MemberView| {
-        let is_empty = !observed.holds_ranges(member.node) || planted(Mutant::RemovalStarves);
+        let is_empty = !observed.holds_ranges(member.node);
         member.node != view.leader && (is_empty || member.role == Role::Voter)
     };
     // The spec may ask for more voters than when the removal began. Then a learner has to take the vote first.

@@ -34,8 +34,8 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
     // A member that is down or cut off receives no data, and may be the very one that waits for a replacement.
     let receives = |member: &MemberView| {
-        let may_answer = !observed.is_leaving(member.node) || planted(Mutant::CutOffMemberCatchesUp);
-        member.answers || observed.runs(member) && may_answer || planted(Mutant::DownMemberCatchesUp)
+        let may_answer = !observed.is_leaving(member.node);
+        member.answers || observed.runs(member) && may_answer
     };
     let is_behind = |member: &&MemberView| member.role == Role::Learner && !member.caught_up;
     let catching_up = members.staying().filter(is_behind).filter(|member| receives(member)).count();
@@ -91,9 +91,7 @@ pub(crate) fn next_voters(observed: &Observed, members: &Members<'_>, count: usi
     let mut learners: Vec<&MemberView> = candidates(observed, members).filter(is_able).collect();
     let (mut voters, mut chosen) = (members.staying_voters(), Vec::new());
     while chosen.len() < count {
-        let crowding = |at: &usize| {
-            (!planted(Mutant::PromotedAnywhere)).then(|| observed.crowding(learners[*at].node, &voters))
-        };
+        let crowding = |at: &usize| observed.crowding(learners[*at].node, &voters);
         let Some(at) = (0..learners.len()).min_by_key(crowding) else { break };
         chosen.push(learners[at].node);
         voters.push(learners.remove(at));

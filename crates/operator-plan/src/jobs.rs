@@ -5,7 +5,6 @@ use std::fmt;
 use crate::action::Action;
 use crate::conditions::join;
 use crate::ids::{NodeId, Uid};
-use crate::mutant::{Mutant, planted};
 use crate::observed::Observed;
 use crate::plan::Step;
 use crate::recover::{Accepted, Offer};
@@ -106,7 +105,7 @@ impl Job {
 
     fn does(&self, task: &Task) -> bool {
         // What was done stays done, but what was found holds only for the place that was asked.
-        let lasts = self.is_done() && (*task != Task::Probe || planted(Mutant::OutdatedProbeBelieved));
+        let lasts = self.is_done() && *task != Task::Probe;
         self.task == task.to_string() && (lasts || !self.outdated)
     }
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::action::Action;
 use crate::ids::NodeId;
 use crate::members::{MOST_VOTERS, Members, voters_of};
-use crate::mutant::{Mutant, planted};
 use crate::observed::Observed;
 use crate::plan::Step;
 
@@ -88,14 +87,8 @@ fn replication(observed: &Observed, members: &Members<'_>, layout: &Layout) -> u
         Some(copies) => copies > DEFAULT_REPLICATION,
         None => observed.recorded.became_available || members.voters() > DEFAULT_REPLICATION as usize,
     };
-    let keeps_more = has_more && !planted(Mutant::UpgradeDropsCopies);
-    let most =
-        observed.spec.replication.unwrap_or(if keeps_more { MOST_VOTERS } else { DEFAULT_REPLICATION });
-    let nodes = match planted(Mutant::LossLowersReplication) {
-        true => u32::try_from(members.len()).unwrap_or(u32::MAX),
-        false => observed.spec.replicas,
-    };
-    u32::try_from(voters_of(most.min(nodes))).unwrap_or(MOST_VOTERS)
+    let most = observed.spec.replication.unwrap_or(if has_more { MOST_VOTERS } else { DEFAULT_REPLICATION });
+    u32::try_from(voters_of(most.min(observed.spec.replicas))).unwrap_or(MOST_VOTERS)
 }
 
 /// Returns where the members run.
@@ -107,5 +100,4 @@ fn sites(observed: &Observed, members: &Members<'_>) -> BTreeMap<NodeId, Site> {
 pub(crate) fn asks_for_too_many(observed: &Observed, members: &Members<'_>) -> bool {
     let Some(layout) = members.layout().filter(|_| observed.is_split()) else { return false };
     layout.replication.is_none_or(|copies| copies > replication(observed, members, layout))
-        && !planted(Mutant::RemovedBeforeLayout)
 }

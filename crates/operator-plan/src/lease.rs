@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use crate::mutant::{Mutant, planted};
-
 /// The durations of the election. The holder stops acting after `renew_deadline`, before another process may take over
 /// after `duration`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -81,7 +79,7 @@ impl Candidate {
             _ => now,
         };
         self.seen = Some((lease.clone(), since));
-        let is_free = lease.holder.as_deref().is_none_or(str::is_empty) || planted(Mutant::LeaseIgnored);
+        let is_free = lease.holder.as_deref().is_none_or(str::is_empty);
         let is_expired = now.saturating_sub(since) >= lease.duration;
         if is_free || is_expired { Claiming::Take } else { Claiming::Wait }
     }

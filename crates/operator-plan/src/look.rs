@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::ids::{ClusterId, NodeId};
 use crate::memory::{Memory, millis};
-use crate::mutant::{Mutant, planted};
 use crate::observed::{LeaderView, MemberObjects, Observed, Recorded, Remembered, Report, Spec};
 use crate::ranges::{self, Ranges};
 use crate::security::Findings;
@@ -24,7 +23,7 @@ pub struct Answer {
 /// deleted pod may already belong to another pod, so nodes report their address. Early versions do not.
 #[must_use]
 pub fn is_from(said: &str, asked: &str) -> bool {
-    said.is_empty() || said == asked || planted(Mutant::AnyAnswerCounts)
+    said.is_empty() || said == asked
 }
 
 /// The answers of one look at the nodes, combined with what is remembered of earlier looks.
@@ -53,10 +52,7 @@ impl Look {
     ) -> Self {
         let leader_at = leader(&answers, cluster_id);
         // The view is the leader's own, no matter at whose address it answers.
-        let mut view = leader_at.and_then(|node| {
-            let view = answers.get(&node)?.as_ref()?.leads.clone()?;
-            (view.leader == node || !planted(Mutant::MisaddressedLeaderIgnored)).then_some(view)
-        });
+        let mut view = leader_at.and_then(|node| answers.get(&node)?.as_ref()?.leads.clone());
         let leader = view.as_ref().map(|view| view.leader);
         for member in view.iter_mut().flat_map(|view| &mut view.members) {
             let by_leader = Duration::from_millis(member.silent_millis);
@@ -88,7 +84,7 @@ impl Look {
             let Some(claim) = &mut member.claim else { continue };
             if answer.is_some() {
                 // The node runs on this volume, whatever is said about the machine.
-                claim.lost &= planted(Mutant::UsedVolumeIsLost);
+                claim.lost = false;
             }
             volumes::compare(*node, claim, &spec, &recorded, &self.remembered);
         }
@@ -129,7 +125,7 @@ fn add_ranges(
     for member in &mut view.members {
         let Some(Report { ranges, .. }) = report(member.node) else { continue };
         let is_caught_up = ranges.is_some_and(Ranges::is_caught_up);
-        member.caught_up &= is_caught_up || planted(Mutant::JudgedBySystemRange);
+        member.caught_up &= is_caught_up;
         memory.behind(member.node, !is_caught_up, now);
     }
     memory.backlog(ranges::backlog(view, |node| report(node)?.ranges));
@@ -143,7 +139,6 @@ fn leader(answers: &BTreeMap<NodeId, Option<Answer>>, cluster_id: Option<&Cluste
         let term = answer.leads.as_ref()?.term;
         (cluster_id.is_some() && answer.report.cluster_id.as_ref() == cluster_id).then_some(term)
     };
-    let leaders = || answers.iter().filter_map(|(node, answer)| Some((leads(answer.as_ref()?)?, *node)));
-    let leader = if planted(Mutant::DeposedLeaderBelieved) { leaders().min() } else { leaders().max() };
-    leader.map(|(_, node)| node)
+    let leaders = answers.iter().filter_map(|(node, answer)| Some((leads(answer.as_ref()?)?, *node)));
+    leaders.max().map(|(_, node)| node)
 }

@@ -124,8 +124,7 @@ impl<'a> Members<'a> {
 
     /// Returns all other members.
     pub fn staying(&self) -> impl Iterator<Item = &'a MemberView> {
-        self.iter()
-            .filter(|member| !self.is_decommissioning(member.node) || planted(Mutant::DecommissionForgotten))
+        self.iter().filter(|member| !self.is_decommissioning(member.node))
     }
 
     /// Returns the voters among them.
@@ -156,7 +155,7 @@ impl<'a> Members<'a> {
             })
             .filter(|member| !self.observed.is_leaving(member.node) || planted(Mutant::TransferToLeaving))
             .min_by_key(|member| {
-                let rank = self.rank(member.node).filter(|_| !planted(Mutant::SuccessorAnywhere));
+                let rank = self.rank(member.node);
                 (rank, std::cmp::Reverse(member.matched), member.node)
             })
             .map(|member| member.node)

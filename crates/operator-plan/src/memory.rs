@@ -9,7 +9,6 @@ use crate::action::Action;
 use crate::contests::Contests;
 use crate::failure::Failure;
 use crate::ids::{NodeId, Uid};
-use crate::mutant::{Mutant, planted};
 use crate::observed::{Refusal, Remembered};
 use crate::pace;
 use crate::ranges::PASSING_MILLIS;
@@ -75,7 +74,7 @@ impl Memory {
     /// Returns how long no leader has been seen. `is_led`: whether the current look sees one.
     pub(crate) fn leaderless(&mut self, is_led: bool, now: Duration) -> Duration {
         let seen = if is_led { now } else { self.leader_seen.unwrap_or(now) };
-        self.leader_seen = (!planted(Mutant::LeaderlessForgotten)).then_some(seen);
+        self.leader_seen = Some(seen);
         self.last_led = is_led.then_some(now);
         now.saturating_sub(seen)
     }
@@ -87,7 +86,7 @@ impl Memory {
 
     /// Records how much copying the operator is waiting for. Less than before is progress, which restarts the waiting time.
     pub(crate) fn backlog(&mut self, backlog: u64) {
-        if std::mem::replace(&mut self.backlog, backlog) > backlog && !planted(Mutant::CopyingIsNoProgress) {
+        if std::mem::replace(&mut self.backlog, backlog) > backlog {
             self.waits_since = None;
         }
     }
@@ -111,7 +110,7 @@ impl Memory {
         by_leader: Duration,
         now: Duration,
     ) -> Duration {
-        if answers || planted(Mutant::SilenceForgotten) {
+        if answers {
             self.silent.remove(&node);
             return by_leader;
         }
@@ -154,7 +153,7 @@ impl Memory {
     /// after another.
     pub(crate) fn waiting(&mut self, is_waiting: bool, now: Duration) -> Duration {
         let since = self.waits_since.unwrap_or(now);
-        self.waits_since = (is_waiting || planted(Mutant::WaitOutlivesRest)).then_some(since);
+        self.waits_since = is_waiting.then_some(since);
         now.saturating_sub(since)
     }
 
@@ -187,15 +186,11 @@ impl Memory {
 
     /// Gives precedence to other actions for some time. A claim that the operator must not delete is not deleted again.
     fn refused(&mut self, action: Action, why: String, is_deletion: bool, now: Duration) {
-        if let (Action::DeleteClaim { uid, .. }, true) = (&action, is_deletion)
-            && !planted(Mutant::DeletionRetried)
-        {
+        if let (Action::DeleteClaim { uid, .. }, true) = (&action, is_deletion) {
             self.undeletable.insert(uid.clone());
         }
         self.refusals.retain(|(refusal, at)| refusal.action != action && counts(*at, now));
-        if !planted(Mutant::RefusalForgotten) {
-            self.refusals.push((Refusal { action, why }, now));
-        }
+        self.refusals.push((Refusal { action, why }, now));
     }
 
     /// Returns the input that plans need.

@@ -63,8 +63,8 @@ pub(crate) fn after_failures(failures: u32, is_race: bool, random: f64) -> Durat
 pub(crate) fn before_writing(news: News, written: Option<Duration>, now: Duration) -> Option<Duration> {
     let pause = match news {
         News::Nothing => return None,
-        News::Figures if !planted(Mutant::FiguresHurry) => BETWEEN_FIGURES,
-        News::Figures | News::Something => BETWEEN_NEWS,
+        News::Figures => BETWEEN_FIGURES,
+        News::Something => BETWEEN_NEWS,
     };
     Some(written.map_or(Duration::ZERO, |written| pause.saturating_sub(now.saturating_sub(written))))
 }

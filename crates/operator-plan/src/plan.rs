@@ -50,13 +50,13 @@ impl Plan {
     /// are.
     #[must_use]
     pub fn knows_members(&self) -> bool {
-        !self.roles.is_empty() || planted(Mutant::UnknownRolesRemoved)
+        !self.roles.is_empty()
     }
 
     /// Whether clients may be sent to the pod of this node. A node that is not a member serves no data of the cluster.
     #[must_use]
     pub fn admits_clients_to(&self, node: NodeId) -> bool {
-        self.serving && (self.roles.contains_key(&node) || planted(Mutant::FormerMemberServes))
+        self.serving && self.roles.contains_key(&node)
     }
 }
 
@@ -140,7 +140,7 @@ pub fn plan(observed: &Observed) -> Plan {
 }
 
 fn outgoing(observed: &Observed, members: &Members<'_>) -> BTreeSet<NodeId> {
-    let Some(view) = members.view.filter(|_| !planted(Mutant::OutgoingPodsCount)) else {
+    let Some(view) = members.view else {
         return BTreeSet::new();
     };
     let goes = |node: &NodeId| match members.get(*node) {
@@ -218,10 +218,7 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
 }
 
 fn has_had_its_turn(observed: &Observed, action: &Action) -> bool {
-    action.is_about_layout()
-        && observed.remembered.layout_was_last
-        && observed.refusal(action).is_none()
-        && !planted(Mutant::LayoutStarves)
+    action.is_about_layout() && observed.remembered.layout_was_last && observed.refusal(action).is_none()
 }
 
 fn refused(why: &str, reason: &str) -> String {

@@ -70,7 +70,7 @@ pub(crate) fn release(observed: &Observed, node: NodeId, objects: &MemberObjects
     objects.claim.as_ref().filter(|claim| claim.deleting && claim.unused && observed.owns(claim))?;
     // No member runs on an unused volume, so the cache is behind, and this pod has a new claim of the same name.
     let is_member = objects.report.as_ref().is_some_and(|report| report.state == ReportedState::Member);
-    if is_member && !planted(Mutant::MemberReleasesOldClaim) {
+    if is_member {
         return None;
     }
     let pod = objects.pod.as_ref().filter(|pod| !pod.deleting && !pod.unschedulable)?;

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use crate::conditions::{Condition, DEADLINE_MILLIS, Kind, join, unknown, when};
 use crate::ids::NodeId;
 use crate::members::{Members, voters_of};
-use crate::mutant::{Mutant, planted};
 use crate::observed::{LeaderView, MemberView, Observed, Role};
 
 /// Time after which an election, a split or a move no longer explains why a range has no leader or a replica is behind,
@@ -91,7 +90,7 @@ impl Observed {
 
     /// Whether it has done so for longer than a split or a move explains.
     pub(crate) fn keeps_lacking_ranges(&self, node: NodeId) -> bool {
-        self.lacks_ranges(node) && (self.remembered.lagging.contains(&node) || planted(Mutant::MovesUnsettle))
+        self.lacks_ranges(node) && self.remembered.lagging.contains(&node)
     }
 
     /// Returns the share of its ranges in which a member has caught up, in per cent, while it lacks some.
@@ -145,8 +144,7 @@ pub(crate) fn awaited(observed: &Observed, members: &Members<'_>) -> Option<&'st
     if placement.unavailable > 0 || observed.are_ranges_down() {
         return Some("every range has a leader");
     }
-    (placement.short_of_copies > 0 && !planted(Mutant::ShortageIgnored))
-        .then_some("every range has all its copies")
+    (placement.short_of_copies > 0).then_some("every range has all its copies")
 }
 
 /// Returns what must happen before the ranges can do without any one member. Waiting does not help if they only lack

@@ -13,7 +13,7 @@ use crate::recover;
 pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u128) -> Recorded {
     let mut recorded = Recorded { available_at: available_at(observed, plan), ..observed.recorded.clone() };
     if let Some(view) = &observed.leader
-        && (view.committed || planted(Mutant::UncommittedRecorded))
+        && view.committed
         && view.configuration_at.index > recorded.configuration_at.index
     {
         let voters = view.members.iter().filter(|member| member.role == Role::Voter);
@@ -30,7 +30,7 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
             recorded.cluster_id = Some(cluster_id.clone());
             recorded.bootstrapped = true;
             // If only the KvCluster was deleted, the cluster kept running, and its clients must not be cut off.
-            recorded.became_available = serves && !planted(Mutant::AdoptionCutsClientsOff);
+            recorded.became_available = serves;
         }
         Some(Action::RecordFirst { node, disk }) => {
             recorded.first = Some((*node, disk.clone()));
@@ -51,8 +51,8 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
             (recorded.voters, recorded.configuration_at) = (origin.voters.clone(), Position::default());
         }
         Some(Action::RecordAvailable) => recorded.became_available = true,
-        Some(action) if !planted(Mutant::PromotionUnrecorded) => recorded.promote(action),
-        _ => {}
+        Some(action) => recorded.promote(action),
+        None => {}
     }
     recorded
 }

@@ -25,7 +25,7 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
         members.iter().filter(may_be_gone).filter_map(|member| Some((member, loss(observed, member)?)));
     // Any other member is decommissioned, but remains a member while its ranges need it: its disk may yet be found.
     let is_gone = |member: &MemberView, loss: &Loss| {
-        let is_needed = observed.is_split() && view.needs(member.node) && !planted(Mutant::NeededMemberGone);
+        let is_needed = observed.is_split() && view.needs(member.node);
         loss.is_certain && !is_needed
     };
     let due = lost.filter(|(member, loss)| is_gone(member, loss) || !members.is_decommissioning(member.node));
@@ -35,7 +35,7 @@ pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
     let action = Action::ChangeMembers {
         planned_on: view.configuration_at,
         changes: vec![Change::Remove(member.node)],
-        gone: is_gone(member, &loss) || planted(Mutant::SilenceIsGone),
+        gone: is_gone(member, &loss),
     };
     Step::Act(action, format!("member {} is removed: {}", member.node, loss.why))
 }
@@ -82,7 +82,7 @@ pub(crate) fn loss(observed: &Observed, member: &MemberView) -> Option<Loss> {
     // Trouble with certificates ends without a new volume, and would hit a replacement as well.
     let cut_off = observed.remembered.cut_off_millis.get(&member.node);
     let is_given_up = member.silent_millis >= limit
-        && (cut_off.is_none_or(|since| *since >= limit) || planted(Mutant::CertificateTroubleIsDeath))
+        && cut_off.is_none_or(|since| *since >= limit)
         && had_template_for(observed, member.node, limit)
         && !has_unproven_template(observed, member.node);
     is_given_up
@@ -124,7 +124,7 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
     let new = heir(observed, members, old, has_extra);
     let (leads, successor) = (old.node == view.leader, members.successor(stays));
     // Its ranges stay until the member that takes them has joined.
-    let may_go = has_extra || !observed.is_split() || planted(Mutant::DrainedBeforeReplaced);
+    let may_go = has_extra || !observed.is_split();
     let remove = match may_go && !leads {
         true => Change::Remove(old.node),
         false => Change::Demote(old.node),
@@ -159,9 +159,7 @@ fn replace(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Ste
 /// That wait ends at the deadline: the better member may need the machine of `old`, or never catch up.
 fn heir(observed: &Observed, members: &Members<'_>, old: &MemberView, has_extra: bool) -> Option<NodeId> {
     let voters = members.staying_voters();
-    let crowding = |member: &MemberView| {
-        (!planted(Mutant::ReplacedAnywhere)).then(|| observed.crowding(member.node, &voters))
-    };
+    let crowding = |member: &MemberView| observed.crowding(member.node, &voters);
     let is_able = |member: &MemberView| member.caught_up && member.answers;
     let learners = members.staying().filter(|member| member.role == Role::Learner && observed.runs(member));
     let is_overdue = observed.remembered.doing_millis >= DEADLINE_MILLIS;

@@ -5,7 +5,6 @@ use crate::action::Action;
 use crate::conditions::{Condition, Kind, has_lost_data, when};
 use crate::ids::NodeId;
 use crate::jobs::{self, Job, JobState, Task};
-use crate::mutant::{Mutant, planted};
 use crate::observed::{Observed, ReportedState};
 use crate::plan::Step;
 use crate::pods;
@@ -30,7 +29,6 @@ pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
         match observed.job(&Task::Probe).map(|job| &job.state) {
             Some(JobState::Probed { found: true }) => {}
             Some(JobState::Probed { found: false }) => return None,
-            Some(JobState::Failing { .. }) if planted(Mutant::FailedProbeFindsNothing) => return None,
             _ => return Some(jobs::run(observed, &Task::Probe)),
         }
     }

@@ -65,7 +65,7 @@ fn may_vote(observed: &Observed, members: &Members<'_>, node: NodeId) -> bool {
 
 /// Whether the member votes in the system range, or may vote in another one.
 fn votes(observed: &Observed, member: &MemberView) -> bool {
-    member.role == Role::Voter || (observed.is_split() && !planted(Mutant::LearnersDisposable))
+    member.role == Role::Voter || observed.is_split()
 }
 
 /// Whether restarting the member costs nothing. A member that answers a leader is not down, even if Kubernetes says so

@@ -14,10 +14,9 @@ use crate::{layout, repair};
 /// stays: there is always at least one member and one voter.
 pub(crate) fn step<'a>(observed: &Observed, members: &Members<'a>) -> Step {
     let Some(view) = members.changeable() else { return Step::Done };
-    let is_drained = |node| members.is_draining(node) && !planted(Mutant::DrainedMemberKept);
     let merits = |member: &MemberView| {
         let is_kept = !observed.is_leaving(member.node) || planted(Mutant::ShrinkKeepsLeaving);
-        [alive(observed, member), is_kept, !is_drained(member.node)]
+        [alive(observed, member), is_kept, !members.is_draining(member.node)]
     };
     // Takes this many members out of a list, one after the other, because each makes room in its zone.
     let take = |from: &mut Vec<&'a MemberView>, count: usize| -> Vec<&'a MemberView> {
@@ -28,8 +27,7 @@ pub(crate) fn step<'a>(observed: &Observed, members: &Members<'a>) -> Step {
                     member.node == view.leader,
                     merits(member),
                     member.role == Role::Voter,
-                    (!planted(Mutant::RemovedAnywhere))
-                        .then(|| Reverse(observed.crowding(member.node, from))),
+                    Reverse(observed.crowding(member.node, from)),
                     member.role == Role::Voter && !observed.lacks_ranges(member.node),
                     Reverse(member.node),
                 )
@@ -51,9 +49,9 @@ pub(crate) fn step<'a>(observed: &Observed, members: &Members<'a>) -> Step {
         return Step::Wait(format!("{why}: waiting until the number of copies has been lowered"));
     }
     let loses_a_better_one = go.last().is_some_and(|member| merits(member) == [true; 3]);
-    if is_drained(view.leader)
+    if members.is_draining(view.leader)
         && loses_a_better_one
-        && let Some(to) = members.successor(|node| !is_drained(node))
+        && let Some(to) = members.successor(|node| !members.is_draining(node))
     {
         return Step::Act(Action::Transfer { to }, format!("{why}: the leader is drained, and is to go"));
     }
@@ -61,7 +59,7 @@ pub(crate) fn step<'a>(observed: &Observed, members: &Members<'a>) -> Step {
     // A voter that is replaced or drained goes before those that stay, but not before another one has taken its place.
     let is_needed = |member: &MemberView| {
         member.role == Role::Voter
-            && (observed.is_leaving(member.node) || is_drained(member.node))
+            && (observed.is_leaving(member.node) || members.is_draining(member.node))
             && alive(observed, member)
             && voters.len() < wanted
     };

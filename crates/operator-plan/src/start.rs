@@ -57,11 +57,7 @@ pub(crate) fn step(observed: &Observed) -> Step {
             let action = Action::RecordFirst { node, disk: disk.clone() };
             let record = Step::Act(action, format!("the empty disk {disk} will bootstrap the cluster"));
             // An unused claim may have been discarded without the cache showing it yet. A used one is not discarded.
-            if planted(Mutant::DiscardedVolumeIsFirst) {
-                record
-            } else {
-                pods::use_volume(node, &objects, record)
-            }
+            pods::use_volume(node, &objects, record)
         }
         (None, Some(_)) => {
             Step::Stop(format!("the volume of member {node} holds the data of another cluster"))

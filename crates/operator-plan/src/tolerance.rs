@@ -28,7 +28,7 @@ impl LeaderView {
     /// block upgrades and the maintenance of machines.
     pub(crate) fn must_run(&self, node: NodeId) -> bool {
         let has_single_copies = self.placement.as_ref().is_some_and(|placement| placement.replication == 1);
-        let is_ignored = planted(Mutant::NeededMemberStopped) || planted(Mutant::SecondVoterRestarted);
+        let is_ignored = planted(Mutant::SecondVoterRestarted);
         self.needs(node) && self.voters() > 1 && !has_single_copies && !is_ignored
     }
 }

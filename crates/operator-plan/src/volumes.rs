@@ -45,7 +45,7 @@ impl Volume {
         // Kubernetes only accepts a smaller request if it exceeds the capacity.
         let least = (capacity / MEBIBYTE + 1).saturating_mul(MEBIBYTE);
         let needed = if wanted > capacity { wanted } else { least };
-        let is_own = self.requested_by_operator == Some(requested) || planted(Mutant::ForeignRequestLowered);
+        let is_own = self.requested_by_operator == Some(requested);
         (needed < requested && is_own && !planted(Mutant::MistakenSizeKept)).then_some(needed)
     }
 
@@ -92,9 +92,8 @@ impl Owners {
     /// must be owned by `cluster`. `None` if they are right, or if the claim is not the operator's to change.
     #[must_use]
     pub fn next(&self, cluster: &Uid, spec: &Spec, recorded: &Recorded) -> Option<Retention> {
-        let is_left_alone = spec.paused || (spec.deleting && !planted(Mutant::DeletedBecomesOwner));
+        let is_left_alone = spec.paused || spec.deleting;
         let wanted: &[Uid] = match spec.retention {
-            Retention::Retain if planted(Mutant::RetainedVolumeOwned) => return None,
             Retention::Retain => &[],
             // The claim of a removed member was kept for a person to look at.
             Retention::Delete if is_left_alone || self.removed => return None,
@@ -108,7 +107,7 @@ impl Owners {
     /// delete claims may also lack the permission to own them. The volume is then retained, so nothing is lost.
     #[must_use]
     pub fn may_stay(&self) -> bool {
-        self.clusters.is_empty() || planted(Mutant::ForbiddenReleaseIgnored)
+        self.clusters.is_empty()
     }
 }
 
@@ -126,7 +125,7 @@ pub struct Volumes {
 impl Volumes {
     fn may_request(&self, resize: &Resize, now: Duration) -> bool {
         match self.refused.get(&resize.node) {
-            Some((refused, _, at)) if refused == resize && !planted(Mutant::RefusedSizeRepeated) => {
+            Some((refused, _, at)) if refused == resize => {
                 now.saturating_sub(*at) >= BETWEEN_REQUESTS && !planted(Mutant::RefusedSizeDropped)
             }
             _ => true,
@@ -136,7 +135,7 @@ impl Volumes {
     /// Records that the API server refused a size. Returns whether to report that: only the first refusal is news.
     pub fn refused(&mut self, resize: Resize, why: String, now: Duration) -> bool {
         let earlier = self.refused.insert(resize.node, (resize.clone(), why, now));
-        earlier.is_none_or(|(earlier, ..)| earlier != resize) || planted(Mutant::RefusedSizeRetold)
+        earlier.is_none_or(|(earlier, ..)| earlier != resize)
     }
 
     /// Records that the API server accepted a size.
@@ -165,7 +164,7 @@ impl Pass {
         }
         let resize = |node: &NodeId| {
             let claim = observed.objects.get(node)?.claim.as_ref()?;
-            let is_used = observed.recorded.may_use(claim) || planted(Mutant::RemovedVolumeResized);
+            let is_used = observed.recorded.may_use(claim);
             let size = claim.volume.next_request(observed.spec.volume_size).filter(|_| is_used)?;
             Some(Resize { node: *node, uid: claim.uid.clone(), size })
         };
@@ -184,8 +183,7 @@ impl Pass {
     #[must_use]
     pub fn checks_owners(&self, cached: impl IntoIterator<Item = Owners>, memory: &Memory) -> bool {
         let confirmed = memory.volumes.confirmed.as_ref();
-        let is_confirmed = confirmed == Some(&self.generation())
-            || (confirmed.is_some() && planted(Mutant::OwnersConfirmedOnce));
+        let is_confirmed = confirmed == Some(&self.generation());
         // Claims do not exist before the cluster has an id.
         self.observed().recorded.cluster_id.is_some()
             && !(is_confirmed && cached.into_iter().all(|owners| self.next_owner(&owners, memory).is_none()))
@@ -196,7 +194,7 @@ impl Pass {
     #[must_use]
     pub fn next_owner(&self, owners: &Owners, memory: &Memory) -> Option<Retention> {
         let is_forbidden = memory.volumes.unowned.as_ref() == Some(&self.generation());
-        let stays = is_forbidden && owners.may_stay() && !planted(Mutant::ForbiddenOwnerRetried);
+        let stays = is_forbidden && owners.may_stay();
         owners.next(&self.cluster().uid, &self.observed().spec, &self.observed().recorded).filter(|_| !stays)
     }
 

@@ -14,12 +14,10 @@ pub(crate) fn create_claim(
     node: NodeId,
     others: impl IntoIterator<Item = NodeId>,
 ) -> Action {
-    let stays = |other: &NodeId| !observed.is_leaving(*other) || planted(Mutant::LeavingMemberFillsRegion);
+    let stays = |other: &NodeId| !observed.is_leaving(*other);
     let taken: Vec<&String> =
         others.into_iter().filter(stays).filter_map(|other| observed.region(other)).collect();
-    let members_in = |region: &&String| {
-        (!planted(Mutant::AssignedAnywhere)).then(|| taken.iter().filter(|other| *other == region).count())
-    };
+    let members_in = |region: &&String| taken.iter().filter(|other| *other == region).count();
     Action::CreateClaim { node, region: observed.spec.regions.iter().min_by_key(members_in).cloned() }
 }
 

@@ -4,7 +4,6 @@
 use super::Regions;
 use crate::ids::NodeId;
 use crate::members::Members;
-use crate::mutant::{Mutant, planted};
 use crate::observed::Role;
 
 impl Regions {
@@ -26,6 +25,5 @@ impl Members<'_> {
     pub fn would_return_from(&self, to: NodeId) -> bool {
         let leader = self.view.and_then(|view| self.get(view.leader));
         leader.is_some_and(|leader| leader.role == Role::Voter && self.rank(leader.node) < self.rank(to))
-            && !planted(Mutant::LeaderReturnFought)
     }
 }

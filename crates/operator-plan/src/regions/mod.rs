@@ -16,7 +16,6 @@ pub(crate) mod tell;
 use std::collections::BTreeMap;
 
 use crate::ids::NodeId;
-use crate::mutant::{Mutant, planted};
 use crate::observed::Observed;
 
 /// Places the keys with a prefix in regions.
@@ -83,7 +82,7 @@ impl Observed {
         let objects = self.objects.get(&node);
         let assigned = objects.and_then(|objects| objects.claim.as_ref()?.region.as_ref());
         let of_machine = objects.and_then(|objects| objects.machine_region.as_ref());
-        let told = || self.told()?.members.get(&node).filter(|_| !planted(Mutant::RegionForgotten));
+        let told = || self.told()?.members.get(&node);
         let known = assigned.or(of_machine.filter(|region| !region.is_empty())).or_else(told);
         known.filter(|_| !self.spec.regions.is_empty())
     }

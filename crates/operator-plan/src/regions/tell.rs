@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::{Regions, RegionsChange, Rule};
 use crate::action::Action;
 use crate::members::Members;
-use crate::mutant::{Mutant, planted};
 use crate::observed::{MemberView, Observed, Spec};
 use crate::plan::Step;
 
@@ -26,7 +25,7 @@ pub(super) fn change(observed: &Observed, members: &Members<'_>, told: &Regions)
         (region != told.members.get(&member.node)).then(|| (member.node, region.cloned().unwrap_or_default()))
     };
     let wanted = rules(&observed.spec);
-    let is_foreign = |rule: &&Rule| !wanted.contains_key(&rule.prefix) && !planted(Mutant::ForeignRuleStays);
+    let is_foreign = |rule: &&Rule| !wanted.contains_key(&rule.prefix);
     let change = RegionsChange {
         members: members.iter().filter_map(moved).collect(),
         removed_rules: told.rules.iter().filter(is_foreign).map(|rule| rule.prefix.clone()).collect(),

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Trust;
 use crate::ids::Fingerprint;
-use crate::mutant::{Mutant, planted};
 
 impl Trust {
     /// Returns the authorities of clients that members trust besides the `wanted` ones, and until when. `held` is what
@@ -24,8 +23,7 @@ impl Trust {
             let end = ends.entry(id).or_default();
             *end = end.iter().copied().chain(until).min();
         }
-        let is_replacement = wanted.iter().any(|id| ends.get(id) != Some(&None))
-            || planted(Mutant::RevokedClientAuthorityStays);
+        let is_replacement = wanted.iter().any(|id| ends.get(id) != Some(&None));
         let overlap = is_replacement.then(|| self.now + self.lifetimes.notice());
         ends.retain(|id, _| !wanted.is_empty() && !wanted.contains(id) && self.retire.as_ref() != Some(id));
         let former = ends.into_iter().filter_map(|(id, until)| Some((id, until.or(overlap)?)));

@@ -25,7 +25,7 @@ fn is_said_to_be_gone(observed: &Observed) -> bool {
 }
 
 #[test]
-pub fn a_drain_leaves_room_for_other_work() {
+fn a_drain_leaves_room_for_other_work() {
     let mut world = draining();
     let planned = plan(&world.observe());
     assert_eq!((planned.action, planned.settled), (None, false));
@@ -35,7 +35,7 @@ pub fn a_drain_leaves_room_for_other_work() {
 }
 
 #[test]
-pub fn no_other_member_is_chosen_during_a_drain() {
+fn no_other_member_is_chosen_during_a_drain() {
     let mut world = draining();
     let mut observed = world.observe();
     silence(&mut observed, NodeId(2));
@@ -45,7 +45,7 @@ pub fn no_other_member_is_chosen_during_a_drain() {
 }
 
 #[test]
-pub fn a_member_that_is_needed_again_is_taken_back() {
+fn a_member_that_is_needed_again_is_taken_back() {
     let mut world = draining();
     world.spec.replicas = 6;
     assert!(comes_to_rest(&mut world));
@@ -53,7 +53,7 @@ pub fn a_member_that_is_needed_again_is_taken_back() {
 }
 
 #[test]
-pub fn a_member_is_drained_once_its_replacement_has_joined() {
+fn a_member_is_drained_once_its_replacement_has_joined() {
     let mut world = split(4);
     world.ask_to_replace(NodeId(2));
     for _ in 0..STEPS {
@@ -65,7 +65,7 @@ pub fn a_member_is_drained_once_its_replacement_has_joined() {
 }
 
 #[test]
-pub fn scaling_down_prefers_what_an_administrator_has_drained() {
+fn scaling_down_prefers_what_an_administrator_has_drained() {
     for drained in 1..=4 {
         let mut world = split(4);
         world.layout.draining = vec![NodeId(drained)];
@@ -79,7 +79,7 @@ pub fn scaling_down_prefers_what_an_administrator_has_drained() {
 }
 
 #[test]
-pub fn only_a_lost_disk_is_gone() {
+fn only_a_lost_disk_is_gone() {
     let mut observed = split(3).observe();
     silence(&mut observed, NodeId(3));
     observed.spec.replace_after_millis = Some(10_000);
@@ -96,7 +96,7 @@ pub fn only_a_lost_disk_is_gone() {
 }
 
 #[test]
-pub fn a_volume_is_not_deleted_while_a_range_lacks_its_majority() {
+fn a_volume_is_not_deleted_while_a_range_lacks_its_majority() {
     let mut world = draining();
     world.spec.retention = Retention::Delete;
     let deletes = |observed: &Observed| matches!(plan(observed).action, Some(Action::DeleteClaim { .. }));

@@ -164,7 +164,7 @@ fn probing() -> Observed {
 }
 
 #[test]
-pub fn a_cluster_starts_empty_only_if_its_place_has_no_backup() {
+fn a_cluster_starts_empty_only_if_its_place_has_no_backup() {
     let mut observed = probing();
     assert_eq!(plan(&Observed { jobs: None, ..observed.clone() }).action, None);
     job(&mut observed).state = failing(false);

@@ -27,7 +27,7 @@ fn the_number_of_copies_is_the_largest_odd_one_within_the_spec() {
 }
 
 #[test]
-pub fn an_upgrade_keeps_all_copies() {
+fn an_upgrade_keeps_all_copies() {
     let mut world = at_rest(7);
     world.is_split = true;
     for (replication, copies) in [(None, 7), (Some(3), 3), (None, 5)] {
@@ -38,7 +38,7 @@ pub fn an_upgrade_keeps_all_copies() {
 }
 
 #[test]
-pub fn a_loss_never_lowers_the_number_of_copies() {
+fn a_loss_never_lowers_the_number_of_copies() {
     let mut world = split(3);
     world.damage(NodeId(2));
     assert!(comes_to_rest_by(&mut world, |planned| {
@@ -47,7 +47,7 @@ pub fn a_loss_never_lowers_the_number_of_copies() {
 }
 
 #[test]
-pub fn copies_are_lowered_before_members_are_removed() {
+fn copies_are_lowered_before_members_are_removed() {
     let mut observed = split(5).observe();
     (observed.spec.replicas, observed.remembered.layout_was_last) = (3, true);
     let lowered = LayoutChange { replication: Some(3), ..LayoutChange::default() };
@@ -79,7 +79,7 @@ fn a_member_keeps_its_site_while_its_machine_is_unknown() {
 }
 
 #[test]
-pub fn a_failing_layout_and_a_failing_repair_take_turns() {
+fn a_failing_layout_and_a_failing_repair_take_turns() {
     let (mut world, mut memory) = (split(3), Memory::default());
     world.spec.merges = false;
     world.damage(NodeId(3));

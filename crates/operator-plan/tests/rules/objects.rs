@@ -18,7 +18,7 @@ fn the_disruption_budget_stays_while_no_leader_is_seen() {
 }
 
 #[test]
-pub fn clients_are_sent_to_members_only() {
+fn clients_are_sent_to_members_only() {
     let mut observed = at_rest(3).observe();
     let planned = plan(&observed);
     assert!(planned.knows_members() && planned.admits_clients_to(NodeId(3)));

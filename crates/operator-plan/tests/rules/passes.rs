@@ -84,13 +84,13 @@ pub fn before(mut world: World, name: &str) -> (Observed, Action) {
 }
 
 #[test]
-pub fn an_answer_counts_for_the_member_that_gave_it() {
+fn an_answer_counts_for_the_member_that_gave_it() {
     assert!(is_from("kv-m1", "kv-m1") && !is_from("kv-m2", "kv-m1"));
     assert!(is_from("", "kv-m1"), "early versions do not report their address");
 }
 
 #[test]
-pub fn the_leader_of_the_latest_term_of_this_cluster_is_believed() {
+fn the_leader_of_the_latest_term_of_this_cluster_is_believed() {
     let observed = at_rest(3).observe();
     let view = observed.leader.clone().unwrap();
     let mut answers = answers(&observed);
@@ -112,7 +112,7 @@ pub fn the_leader_of_the_latest_term_of_this_cluster_is_believed() {
 /// If a node does not report its address, its answer also counts for a member whose deleted pod had the address
 /// before.
 #[test]
-pub fn a_leader_is_believed_at_whatever_address_it_answers() {
+fn a_leader_is_believed_at_whatever_address_it_answers() {
     let mut observed = at_rest(3).observe();
     let view = observed.leader.clone().unwrap();
     let other =
@@ -133,7 +133,7 @@ pub fn a_leader_is_believed_at_whatever_address_it_answers() {
 }
 
 #[test]
-pub fn a_member_that_answers_has_not_lost_its_volume() {
+fn a_member_that_answers_has_not_lost_its_volume() {
     let mut observed = at_rest(3).observe();
     for objects in observed.objects.values_mut() {
         objects.claim.as_mut().unwrap().lost = true;
@@ -160,7 +160,7 @@ fn without_leader(memory: &mut Memory, at: u64) -> u64 {
 }
 
 #[test]
-pub fn silence_adds_up_across_leaders() {
+fn silence_adds_up_across_leaders() {
     let mut memory = Memory::default();
     assert_eq!(silence(&mut memory, false, 5, 0), 5);
     assert_eq!(silence(&mut memory, false, 1, 20), 25, "the new leader counts from its election");
@@ -179,7 +179,7 @@ fn time_without_a_leader_is_no_silence() {
 }
 
 #[test]
-pub fn the_time_without_a_leader_counts_from_the_last_one() {
+fn the_time_without_a_leader_counts_from_the_last_one() {
     let mut memory = Memory::default();
     assert_eq!(without_leader(&mut memory, 0), 0);
     assert_eq!(without_leader(&mut memory, 4), 4);
@@ -188,7 +188,7 @@ pub fn the_time_without_a_leader_counts_from_the_last_one() {
 }
 
 #[test]
-pub fn a_wait_ends_with_an_action_or_at_rest() {
+fn a_wait_ends_with_an_action_or_at_rest() {
     let mut memory = Memory::default();
     let world = at_rest(3);
     let at_rest = world.observe();
@@ -236,7 +236,7 @@ fn refuse(observed: &Observed, memory: &mut Memory, at: u64, is_deletion: bool) 
 }
 
 #[test]
-pub fn a_claim_that_may_not_be_deleted_is_kept() {
+fn a_claim_that_may_not_be_deleted_is_kept() {
     let mut world = at_rest(3);
     (world.spec.retention, world.spec.replicas) = (Retention::Delete, 1);
     let (observed, action) = before(world, "delete-claim");
@@ -248,7 +248,7 @@ pub fn a_claim_that_may_not_be_deleted_is_kept() {
 }
 
 #[test]
-pub fn a_refused_action_yields_to_others_for_a_while() {
+fn a_refused_action_yields_to_others_for_a_while() {
     let (observed, action) = before(World::new(1), "create-claim");
     let mut memory = Memory::default();
     let refused = |memory: &mut Memory, at| seen(&observed, memory, at).remembered.refused;
@@ -279,7 +279,7 @@ fn only_a_refused_action_is_remembered_as_refused() {
 }
 
 #[test]
-pub fn claims_are_confirmed_before_a_cluster_begins_and_a_member_goes() {
+fn claims_are_confirmed_before_a_cluster_begins_and_a_member_goes() {
     let observed = at_rest(3).observe();
     assert_eq!(observed.doubts(&Action::RecordClusterId), [Doubt::Claims]);
     let changes = vec![Change::Promote(NodeId(1)), Change::Remove(NodeId(3))];
@@ -294,7 +294,7 @@ pub fn claims_are_confirmed_before_a_cluster_begins_and_a_member_goes() {
 }
 
 #[test]
-pub fn pods_are_confirmed_before_one_is_deleted() {
+fn pods_are_confirmed_before_one_is_deleted() {
     let observed = at_rest(3).observe();
     let node = NodeId(2);
     let uid = observed.objects[&node].pod.as_ref().unwrap().uid.clone();
@@ -322,7 +322,7 @@ pub fn pods_are_confirmed_before_one_is_deleted() {
 }
 
 #[test]
-pub fn the_leader_is_asked_again_before_a_pod_is_deleted() {
+fn the_leader_is_asked_again_before_a_pod_is_deleted() {
     let observed = at_rest(3).observe();
     let then = observed.leader.clone().unwrap();
     let leads = |change: fn(&mut LeaderView)| {
@@ -340,7 +340,7 @@ pub fn the_leader_is_asked_again_before_a_pod_is_deleted() {
 }
 
 #[test]
-pub fn an_object_that_was_made_anew_is_another_one() {
+fn an_object_that_was_made_anew_is_another_one() {
     let planned = Uid("a".to_owned());
     assert!(planned.is_of(Some("a")) && !planned.is_of(Some("b")) && !planned.is_of(None));
 }
@@ -350,7 +350,7 @@ fn recorded(observed: &Observed) -> Recorded {
 }
 
 #[test]
-pub fn only_a_committed_configuration_is_recorded() {
+fn only_a_committed_configuration_is_recorded() {
     let mut observed = at_rest(3).observe();
     let position = observed.recorded.configuration_at;
     let view = observed.leader.as_mut().unwrap();
@@ -363,7 +363,7 @@ pub fn only_a_committed_configuration_is_recorded() {
 }
 
 #[test]
-pub fn a_promoted_member_is_recorded_as_a_voter_first() {
+fn a_promoted_member_is_recorded_as_a_voter_first() {
     let mut world = at_rest(1);
     world.spec.replicas = 3;
     let (observed, action) = before(world, "change-members");
@@ -383,7 +383,7 @@ fn a_cluster_id_is_recorded_as_32_digits() {
 }
 
 #[test]
-pub fn an_adopted_cluster_that_serves_clients_goes_on() {
+fn an_adopted_cluster_that_serves_clients_goes_on() {
     let mut world = at_rest(3);
     world.orphan();
     let (observed, _) = before(world, "record-adoption");
@@ -427,7 +427,7 @@ pub fn available_carries_a_generation_once_it_is_fulfilled() {
 }
 
 #[test]
-pub fn contested_objects_are_repaired_every_ten_minutes() {
+fn contested_objects_are_repaired_every_ten_minutes() {
     let (mut contests, day) = (Contests::default(), 24 * 3_600);
     let mut repairs = Vec::new();
     for second in 0..day {
@@ -508,7 +508,7 @@ pub fn the_cluster_is_read_again_before_a_change() {
 }
 
 #[test]
-pub fn a_lease_is_taken_when_it_was_not_renewed_for_its_duration() {
+fn a_lease_is_taken_when_it_was_not_renewed_for_its_duration() {
     let [mut a, mut b] = ["a", "b"].map(|name| Candidate::new(name.to_owned()));
     let lease =
         |mark: &str| Lease { holder: Some("a".to_owned()), duration: seconds(15), mark: mark.to_owned() };

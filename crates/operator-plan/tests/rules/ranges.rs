@@ -44,7 +44,7 @@ pub fn restarts(observed: &Observed) -> bool {
 }
 
 #[test]
-pub fn a_member_that_lacks_ranges_is_not_counted_on() {
+fn a_member_that_lacks_ranges_is_not_counted_on() {
     assert_eq!(plan(&with(&before_promotion(), &[4], BEHIND)).action, None);
     let action = plan(&with(&before_restart(3), &[2], BEHIND)).action;
     assert!(matches!(action, Some(Action::UpdateSet { node: NodeId(2), .. })), "it goes first: {action:?}");
@@ -53,7 +53,7 @@ pub fn a_member_that_lacks_ranges_is_not_counted_on() {
 }
 
 #[test]
-pub fn ordinary_moves_leave_the_cluster_ready() {
+fn ordinary_moves_leave_the_cluster_ready() {
     let (mut observed, mut memory) = (split(4).observe(), Memory::default());
     observed.recorded.available_at = Some(observed.spec.generation);
     placement(&mut observed).is_moving = true;
@@ -67,7 +67,7 @@ pub fn ordinary_moves_leave_the_cluster_ready() {
 }
 
 #[test]
-pub fn learners_are_restarted_one_at_a_time() {
+fn learners_are_restarted_one_at_a_time() {
     let mut observed = before_restart(6);
     assert!(matches!(plan(&observed).action, Some(Action::DeletePod { node: NodeId(6), .. })));
     observed.leader.as_mut().unwrap().members[1].answers = false;
@@ -87,7 +87,7 @@ fn a_learner_that_is_down_holds_up_restarts_until_its_ranges_have_moved() {
 }
 
 #[test]
-pub fn missing_copies_hold_up_restarts_but_not_for_ever() {
+fn missing_copies_hold_up_restarts_but_not_for_ever() {
     let mut observed = before_restart(3);
     placement(&mut observed).short_of_copies = 1;
     assert!(!restarts(&observed));
@@ -112,7 +112,7 @@ fn a_restart_is_called_off_if_the_ranges_have_become_unsteady_since() {
 }
 
 #[test]
-pub fn the_budget_covers_all_members() {
+fn the_budget_covers_all_members() {
     let mut observed = split(8).observe();
     let budget =
         |observed: &Observed| (min_available(observed), plan(observed).budget.unwrap().protects_learners);
@@ -130,7 +130,7 @@ fn a_single_copy_is_not_highly_available() {
 }
 
 #[test]
-pub fn a_repair_that_makes_progress_is_not_overdue() {
+fn a_repair_that_makes_progress_is_not_overdue() {
     let (mut observed, mut memory) = (split(3).observe(), Memory::default());
     observed.recorded.available_at = Some(observed.spec.generation);
     let looks =
@@ -177,7 +177,7 @@ fn ranges_are_counted() {
 }
 
 #[test]
-pub fn clients_are_admitted_once_the_ranges_have_their_copies() {
+fn clients_are_admitted_once_the_ranges_have_their_copies() {
     let mut observed = split(3).observe();
     observed.recorded.became_available = false;
     assert!(plan(&observed).serving);

@@ -50,7 +50,7 @@ fn transfers(world: &mut World) -> Vec<NodeId> {
 }
 
 #[test]
-pub fn members_and_voters_are_spread_evenly_with_earlier_regions_first() {
+fn members_and_voters_are_spread_evenly_with_earlier_regions_first() {
     let mut world = in_regions(1, "cab");
     for (replicas, expected) in [
         (1, ["c", "c"]),
@@ -90,7 +90,7 @@ fn the_members_of_a_restore_are_spread_too() {
 }
 
 #[test]
-pub fn a_successor_joins_the_region_of_the_member_that_it_replaces() {
+fn a_successor_joins_the_region_of_the_member_that_it_replaces() {
     for (node, lose) in [(2, World::ask_to_replace as fn(&mut World, NodeId)), (3, World::damage)] {
         let mut world = in_regions(3, "abc");
         lose(&mut world, NodeId(node));
@@ -122,7 +122,7 @@ fn a_single_voter_gives_its_vote_to_the_first_region() {
 }
 
 #[test]
-pub fn a_leader_that_would_return_is_restarted_and_replaced_without_a_transfer() {
+fn a_leader_that_would_return_is_restarted_and_replaced_without_a_transfer() {
     let mut world = in_regions(3, "abc");
     world.spec.template = Template("2".to_owned());
     assert_eq!(transfers(&mut world), []);
@@ -133,7 +133,7 @@ pub fn a_leader_that_would_return_is_restarted_and_replaced_without_a_transfer()
 }
 
 #[test]
-pub fn leadership_is_transferred_within_the_first_region() {
+fn leadership_is_transferred_within_the_first_region() {
     let mut world = in_regions(5, "abc");
     world.spec.template = Template("2".to_owned());
     assert_eq!(transfers(&mut world), [NodeId(4)]);
@@ -199,7 +199,7 @@ fn a_first_pod_that_finds_a_machine_after_all_lets_go_of_its_discarded_volume() 
 }
 
 #[test]
-pub fn rules_follow_the_spec() {
+fn rules_follow_the_spec() {
     let mut world = in_regions(3, "ab");
     world.spec.rules = vec![rule(b"\xffsql/", "b"), rule(b"us/", "a")];
     assert!(comes_to_rest(&mut world));
@@ -229,7 +229,7 @@ fn without_regions_in_the_spec_those_of_machines_change_nothing() {
 }
 
 #[test]
-pub fn a_member_keeps_its_region_while_its_machine_is_unknown() {
+fn a_member_keeps_its_region_while_its_machine_is_unknown() {
     let mut world = split(3);
     world.homes = "abc";
     world.ask_for_regions("abc");

@@ -109,7 +109,7 @@ fn a_member_that_was_silent_for_a_wrong_image_gets_its_time_with_the_right_one()
 }
 
 #[test]
-pub fn certificate_trouble_is_not_death() {
+fn certificate_trouble_is_not_death() {
     let mut observed = at_rest(3).observe();
     observed.spec.replace_after_millis = Some(20_000);
     silence(&mut observed, NodeId(3));

@@ -41,7 +41,7 @@ fn new_learners_count_as_catching_up_before_they_answer_their_leader() {
 }
 
 #[test]
-pub fn learners_that_are_cut_off_do_not_block_their_own_replacement() {
+fn learners_that_are_cut_off_do_not_block_their_own_replacement() {
     let world = at_rest(9);
     let mut observed = world.observe();
     let cut_off = [8, 9].map(NodeId);

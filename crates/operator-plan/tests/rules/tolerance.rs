@@ -29,7 +29,7 @@ fn a_cluster_that_needs_a_member_is_not_ready_and_allows_no_eviction() {
 }
 
 #[test]
-pub fn a_member_that_is_needed_is_never_restarted() {
+fn a_member_that_is_needed_is_never_restarted() {
     let planned = needing(&before_restart(3), &[]);
     let mut observed = needing(&planned, &[1, 2, 3]);
     assert!(restarts(&planned) && !restarts(&observed));
@@ -65,7 +65,7 @@ fn without_majority() -> Observed {
 }
 
 #[test]
-pub fn a_lost_member_stays_while_a_range_has_no_majority_without_it() {
+fn a_lost_member_stays_while_a_range_has_no_majority_without_it() {
     let removal = |observed: &Observed| match plan(observed).action {
         Some(Action::ChangeMembers { changes, gone, .. }) => Some((changes, gone)),
         _ => None,

@@ -258,7 +258,7 @@ fn retiring_the_successor_of_a_lost_authority_retires_both_at_once() {
 }
 
 #[test]
-pub fn only_a_replaced_authority_of_clients_stays_for_a_while() {
+fn only_a_replaced_authority_of_clients_stays_for_a_while() {
     let mut trust = World::new(1).trust;
     let id = |name: &str| Fingerprint(name.to_owned());
     let former = |trust: &Trust, held: &[(&str, Option<i64>)], wanted: &[&str]| {

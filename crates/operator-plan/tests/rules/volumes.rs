@@ -82,7 +82,7 @@ fn another_size_is_requested_at_once() {
 }
 
 #[test]
-pub fn a_refused_size_is_reported_once() {
+fn a_refused_size_is_reported_once() {
     let mut memory = Memory::default();
     let told = [0, 300, 600].map(|at| refuse(&cluster(200, 20), &mut memory, at));
     assert_eq!(told, [true, false, false]);
@@ -122,7 +122,7 @@ pub fn a_size_can_be_corrected_until_the_volume_has_grown() {
 }
 
 #[test]
-pub fn a_size_that_a_person_requested_stays() {
+fn a_size_that_a_person_requested_stays() {
     let mut theirs = cluster(20, 200);
     for by_operator in [None, Some(30 * GIB)] {
         claim_of(&mut theirs).volume.requested_by_operator = by_operator;
@@ -131,7 +131,7 @@ pub fn a_size_that_a_person_requested_stays() {
 }
 
 #[test]
-pub fn only_volumes_that_may_be_used_again_are_expanded() {
+fn only_volumes_that_may_be_used_again_are_expanded() {
     let changed = |change: fn(&mut Observed)| {
         let mut observed = cluster(200, 20);
         change(&mut observed);
@@ -167,7 +167,7 @@ fn next_owner(observed: &Observed, owners: &Owners) -> Option<Retention> {
 }
 
 #[test]
-pub fn a_retained_volume_outlives_every_kvcluster() {
+fn a_retained_volume_outlives_every_kvcluster() {
     let mut retain = with_retention(Retention::Retain);
     assert_eq!(next_owner(&retain, &owners(&retain, &[])), None);
     for paused in [false, true] {
@@ -184,7 +184,7 @@ pub fn a_retained_volume_outlives_every_kvcluster() {
 }
 
 #[test]
-pub fn a_volume_is_only_deleted_with_a_kvcluster_that_is_there_to_stay() {
+fn a_volume_is_only_deleted_with_a_kvcluster_that_is_there_to_stay() {
     let delete = with_retention(Retention::Delete);
     let free = owners(&delete, &[]);
     assert_eq!(next_owner(&delete, &free), Some(Retention::Delete));
@@ -199,7 +199,7 @@ pub fn a_volume_is_only_deleted_with_a_kvcluster_that_is_there_to_stay() {
 }
 
 #[test]
-pub fn the_owners_of_all_volumes_are_confirmed_for_each_generation() {
+fn the_owners_of_all_volumes_are_confirmed_for_each_generation() {
     let (mut retain, mut memory) = (with_retention(Retention::Retain), Memory::default());
     let (free, owned) = (owners(&retain, &[]), owners(&retain, &["kv"]));
     let checks = |observed: &Observed, cached: &Owners, memory: &Memory| {
@@ -218,7 +218,7 @@ pub fn the_owners_of_all_volumes_are_confirmed_for_each_generation() {
 }
 
 #[test]
-pub fn a_volume_that_the_operator_may_not_own_is_retained() {
+fn a_volume_that_the_operator_may_not_own_is_retained() {
     let (mut delete, mut memory) = (with_retention(Retention::Delete), Memory::default());
     let free = owners(&delete, &[]);
     assert!(free.may_stay());
@@ -231,6 +231,6 @@ pub fn a_volume_that_the_operator_may_not_own_is_retained() {
 }
 
 #[test]
-pub fn a_volume_that_would_be_deleted_against_the_spec_is_no_success() {
+fn a_volume_that_would_be_deleted_against_the_spec_is_no_success() {
     assert!(!owners(&with_retention(Retention::Retain), &["kv"]).may_stay());
 }

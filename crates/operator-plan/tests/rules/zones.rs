@@ -50,7 +50,7 @@ fn votes_move_only_between_members_that_are_well_and_whose_places_are_known() {
 }
 
 #[test]
-pub fn learners_are_promoted_by_zone() {
+fn learners_are_promoted_by_zone() {
     let mut world = in_zones(9, "abcabcabc");
     world.damage(NodeId(3));
     let (observed, removal) = before(world.clone(), "change-members");
@@ -61,7 +61,7 @@ pub fn learners_are_promoted_by_zone() {
 }
 
 #[test]
-pub fn scaling_down_keeps_every_zone() {
+fn scaling_down_keeps_every_zone() {
     for (zones, replicas) in [("aabbc", 3), ("aabbc", 4), ("abbcc", 3), ("aaabc", 3), ("aabbcc", 3)] {
         let mut world = in_zones(zones.len().try_into().unwrap(), zones);
         world.spec.replicas = replicas;
@@ -71,7 +71,7 @@ pub fn scaling_down_keeps_every_zone() {
 }
 
 #[test]
-pub fn a_vote_stays_in_its_zone_while_its_member_is_replaced() {
+fn a_vote_stays_in_its_zone_while_its_member_is_replaced() {
     for mut world in [at_rest(4), split(4)] {
         world.zones = "abcab";
         world.ask_to_replace(NodeId(2));
@@ -85,7 +85,7 @@ pub fn a_vote_stays_in_its_zone_while_its_member_is_replaced() {
 }
 
 #[test]
-pub fn pods_that_are_about_to_go_do_not_count_when_new_ones_are_spread() {
+fn pods_that_are_about_to_go_do_not_count_when_new_ones_are_spread() {
     let outgoing = |observed: &Observed| Vec::from_iter(plan(observed).outgoing);
     let mut world = split(3);
     assert_eq!(outgoing(&world.observe()), []);

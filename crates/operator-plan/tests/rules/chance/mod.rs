@@ -366,7 +366,7 @@ fn a_new_cluster_does_not_inherit_the_repairs_of_a_deleted_one() {
 }
 
 #[test]
-pub fn a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster() {
+fn a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster() {
     let plan = Event::Plan { performed_twice: false };
     let events = [
         &[Event::Regions("a"), plan, plan, Event::Regions(""), Event::LoseRegion(Some("a"))][..],
@@ -378,7 +378,7 @@ pub fn a_volume_that_was_just_discarded_is_not_chosen_to_bootstrap_the_cluster()
 }
 
 #[test]
-pub fn learners_that_are_down_do_not_block_their_own_replacement() {
+fn learners_that_are_down_do_not_block_their_own_replacement() {
     let plan = Event::Plan { performed_twice: false };
     let events = [
         &[Event::Damage(0), Event::Depose, Event::Scale(1)][..],
@@ -393,7 +393,7 @@ pub fn learners_that_are_down_do_not_block_their_own_replacement() {
 }
 
 #[test]
-pub fn a_member_is_not_restarted_for_a_discarded_claim_in_the_cache() {
+fn a_member_is_not_restarted_for_a_discarded_claim_in_the_cache() {
     let plan = Event::Plan { performed_twice: false };
     let events = [
         &[plan, plan, Event::LoseRegion(Some("a")), plan, Event::GoesOn, Event::Regions(""), plan][..],
