@@ -2,15 +2,16 @@
 
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use clap::{ArgGroup, Args as ClapArgs, Parser, Subcommand, ValueEnum, ValueHint};
+use clap::{Parser, Subcommand, ValueEnum};
 use proto::{LOCAL_ADDRESS, LOCAL_SOCKET};
 
 use crate::access::AccessArgs;
-use crate::admin::{AdminArgs, Endpoints};
+use crate::admin::AdminArgs;
 use crate::backup::BackupArgs;
 use crate::certs::Certs;
+use crate::connection::{ADMIN_ENDPOINT, Connection, ENDPOINT, ETCD_ENDPOINT, Endpoints};
+use crate::data::args::{Cas, DelRange, Get, Put, Scan};
 use crate::failure::{EXIT_CODES, Failure};
 use crate::keep_alive::KeepAlive;
 use crate::lock::Lock;
@@ -20,11 +21,6 @@ use crate::restore::RestoreArgs;
 use crate::txn::Txn;
 use crate::values;
 use crate::watch::Watch;
-
-/// The default addresses.
-const ENDPOINT: &str = "127.0.0.1:7400";
-const ETCD_ENDPOINT: &str = "127.0.0.1:2379";
-pub const ADMIN_ENDPOINT: &str = "127.0.0.1:7401";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -53,30 +49,6 @@ pub struct Args {
     pub hex: bool,
     #[command(subcommand)]
     pub command: Command,
-}
-
-/// The cluster to connect to, and the timeout.
-#[derive(ClapArgs, Debug)]
-pub struct Connection {
-    /// Addresses of nodes as host:port (port 7400), separated by commas
-    #[arg(short, long = "endpoints", global = true, env = "KVCTL_ENDPOINTS", default_value = ENDPOINT)]
-    pub endpoints: Vec<String>,
-    /// Give up after this time, such as 5s or 500ms
-    #[arg(long, global = true, env = "KVCTL_TIMEOUT", value_parser = user_input::duration, default_value = "5s")]
-    pub timeout: Duration,
-    #[command(flatten)]
-    pub tls: Tls,
-    /// Connect through this socket file in the data folder of a node, which needs no credential. The default in the pod
-    /// of a member
-    #[arg(
-        long,
-        value_name = "FILE",
-        global = true,
-        env = "KVCTL_SOCKET",
-        value_parser = values::path(),
-        value_hint = ValueHint::FilePath
-    )]
-    pub socket: Option<PathBuf>,
 }
 
 impl Args {
@@ -136,81 +108,6 @@ impl Args {
             }
         }
         Ok(())
-    }
-}
-
-/// How to encrypt the connection. Any of the files or the name turns TLS on.
-#[derive(ClapArgs, Debug, Default)]
-pub struct Tls {
-    /// Connect with TLS. By default, the certificate of a node must be signed by an authority that this machine trusts
-    #[arg(long = "tls", global = true, env = "KVCTL_TLS", value_parser = values::switch)]
-    pub on: bool,
-    /// Trust only the authorities in this PEM file
-    #[arg(
-        long = "tls-ca-file",
-        value_name = "FILE",
-        global = true,
-        env = "KVCTL_TLS_CA_FILE",
-        value_parser = values::path(),
-        value_hint = ValueHint::FilePath
-    )]
-    pub ca_file: Option<PathBuf>,
-    /// Show the certificate in this PEM file
-    #[arg(
-        long = "tls-cert-file",
-        value_name = "FILE",
-        global = true,
-        env = "KVCTL_TLS_CERT_FILE",
-        value_parser = values::path(),
-        value_hint = ValueHint::FilePath
-    )]
-    pub cert_file: Option<PathBuf>,
-    /// PEM file with the key of that certificate
-    #[arg(
-        long = "tls-key-file",
-        value_name = "FILE",
-        global = true,
-        env = "KVCTL_TLS_KEY_FILE",
-        value_parser = values::path(),
-        value_hint = ValueHint::FilePath
-    )]
-    pub key_file: Option<PathBuf>,
-    /// Expect this name in the certificates of all nodes, for connections through a tunnel
-    #[arg(id = "tls_name", long = "tls-name", value_name = "NAME", global = true, env = "KVCTL_TLS_NAME", value_parser = values::name)]
-    pub name: Option<String>,
-    /// Show the token of a Kubernetes ServiceAccount in this file
-    #[arg(
-        long,
-        value_name = "FILE",
-        global = true,
-        env = "KVCTL_TOKEN_FILE",
-        value_parser = values::path(),
-        value_hint = ValueHint::FilePath
-    )]
-    pub token_file: Option<PathBuf>,
-}
-
-impl Tls {
-    /// Returns the settings for the client library, or `None` to connect without TLS.
-    pub fn settings(&self) -> Result<Option<kvcluster::Tls>, Failure> {
-        let Self { on, ca_file, cert_file, key_file, name, token_file } = self;
-        if cert_file.is_some() != key_file.is_some() {
-            return Err(Failure::Usage("--tls-cert-file and --tls-key-file need each other".to_owned()));
-        }
-        if !on && ca_file.is_none() && cert_file.is_none() && name.is_none() && token_file.is_none() {
-            return Ok(None);
-        }
-        let mut settings = kvcluster::Tls::new();
-        if let Some(file) = ca_file {
-            settings = settings.authorities(file);
-        }
-        if let Some((certificate, key)) = cert_file.as_ref().zip(key_file.as_ref()) {
-            settings = settings.identity(certificate, key);
-        }
-        if let Some(name) = name {
-            settings = settings.server_name(name);
-        }
-        Ok(Some(settings))
     }
 }
 
@@ -348,109 +245,6 @@ impl Command {
             _ => None,
         }
     }
-}
-
-#[derive(ClapArgs, Debug)]
-pub struct Get {
-    /// The key
-    #[arg(allow_negative_numbers = true)]
-    pub key: String,
-    #[command(flatten)]
-    pub freshness: Freshness,
-    /// Write the raw value to this file; `-` writes to standard output
-    #[arg(long)]
-    pub file: Option<PathBuf>,
-}
-
-/// How fresh a read must be.
-#[derive(ClapArgs, Debug)]
-pub struct Freshness {
-    /// Read the state at this timestamp
-    #[arg(long, conflicts_with = "stale", value_parser = crate::moment::timestamp)]
-    pub at: Option<u64>,
-    /// Accept a result that is out of date by up to this duration, such as 2s, and ask the nearest node
-    #[arg(long, value_parser = user_input::duration)]
-    pub stale: Option<Duration>,
-}
-
-#[derive(ClapArgs, Debug)]
-#[command(group(ArgGroup::new("given").required(true).args(["value", "file"])))]
-pub struct Put {
-    /// The key
-    #[arg(allow_negative_numbers = true)]
-    pub key: String,
-    /// The value
-    #[arg(allow_negative_numbers = true)]
-    pub value: Option<String>,
-    /// Read the raw value from this file; `-` reads standard input
-    #[arg(long)]
-    pub file: Option<PathBuf>,
-    /// Delete the key after this time, such as 10s, unless `kvctl keep-alive` renews it
-    #[arg(long, value_parser = values::ttl)]
-    pub ttl: Option<Duration>,
-}
-
-#[derive(ClapArgs, Debug)]
-#[command(group(ArgGroup::new("test").required(true).args(["if_absent", "if_exists", "if_value", "if_version"])))]
-pub struct Cas {
-    #[command(flatten)]
-    pub put: Put,
-    /// Set the key only if it has no value
-    #[arg(long)]
-    pub if_absent: bool,
-    /// Set the key only if it has a value
-    #[arg(long)]
-    pub if_exists: bool,
-    /// Set the key only if it has this value
-    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
-    pub if_value: Option<String>,
-    /// Set the key only if its value has this version
-    #[arg(long, value_name = "VERSION")]
-    pub if_version: Option<u64>,
-}
-
-#[derive(ClapArgs, Debug)]
-pub struct DelRange {
-    #[command(flatten)]
-    pub span: Span,
-    /// Delete any number of keys, page by page; only each page is atomic
-    #[arg(long)]
-    pub paged: bool,
-}
-
-/// A range of keys.
-#[derive(ClapArgs, Debug)]
-#[command(group(ArgGroup::new("some").required(true).multiple(true).args(["start", "end", "prefix", "all"])))]
-pub struct Span {
-    /// Start of the range (inclusive)
-    #[arg(allow_negative_numbers = true)]
-    pub start: Option<String>,
-    /// End of the range (exclusive); if omitted, the range includes the last key
-    #[arg(requires = "start", allow_negative_numbers = true)]
-    pub end: Option<String>,
-    /// Select the keys that begin with this prefix
-    #[arg(long, conflicts_with_all = ["start", "end", "all"], allow_negative_numbers = true)]
-    pub prefix: Option<String>,
-    /// Select all keys
-    #[arg(long, conflicts_with_all = ["start", "end"])]
-    pub all: bool,
-}
-
-#[derive(ClapArgs, Debug)]
-pub struct Scan {
-    #[command(flatten)]
-    pub span: Span,
-    /// List keys in descending order, from the end of the range
-    #[arg(long)]
-    pub reverse: bool,
-    /// Maximum number of keys; 0 means no limit
-    #[arg(long, default_value_t = 0)]
-    pub limit: u64,
-    /// Omit the values
-    #[arg(long)]
-    pub keys_only: bool,
-    #[command(flatten)]
-    pub freshness: Freshness,
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use admin_client::{Dialer, PAUSE, leader_status_if_prompt};
 use futures_util::future::{join, join_all};
 use kvcluster::{ClusterMember, GetClusterResponse, status_message};
 use proto::admin::v1::NodeStatusResponse;
@@ -10,10 +11,7 @@ use proto::v1::cluster_client::ClusterClient;
 use proto::v1::{GetClusterRequest, GetProgressRequest, GetProgressResponse, ToleranceSummary};
 use tokio::time::sleep;
 
-use crate::admin::call::{PAUSE, glance_at_leader};
-use crate::args::Connection;
-use crate::channel::Dialer;
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::Failure;
 use crate::output::{Format, Object, copied, print, table, tell};
 use crate::tolerance::{self, JUDGING, counted};
@@ -57,7 +55,7 @@ pub async fn members(connection: &Connection, format: Format) -> Result<ExitCode
 pub async fn status(connection: &Connection, admin: &[String], format: Format) -> Result<ExitCode, Failure> {
     let cluster = connect(connection).await?.cluster().await?;
     let mut rows = vec![["NODE", "ROLE", "STATE", "TERM", "BEHIND", "ADDRESS"].map(str::to_owned).to_vec()];
-    let dialer = Dialer::for_clients(connection, TIMEOUT)?;
+    let dialer = connection.anonymous_dialer(TIMEOUT)?;
     // Members in other regions take several round trips each.
     let answers = join_all(cluster.members.iter().map(|member| ask(&cluster, member, &dialer)));
     let (answers, details) = join(answers, details(connection, admin, &cluster.cluster_id)).await;
@@ -168,7 +166,7 @@ pub async fn status(connection: &Connection, admin: &[String], format: Format) -
 
 /// Returns what the leader of a cluster tells administrators, if the caller is one and can reach it.
 async fn details(connection: &Connection, admin: &[String], cluster_id: &str) -> Option<NodeStatusResponse> {
-    let leader = glance_at_leader(admin, &Dialer::for_administration(connection).ok()?).await;
+    let leader = leader_status_if_prompt(admin, &connection.admin_dialer().ok()?).await;
     leader.filter(|leader| leader.cluster_id == cluster_id)
 }
 

@@ -4,10 +4,12 @@ use std::fmt::Display;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
+use admin_client::Kind;
 use kvcluster::{Error, Unsettled};
 use thiserror::Error;
+use tonic::Status;
 
-use crate::output::tell;
+use crate::output::{ids, tell};
 
 /// The exit codes, as shown in the help.
 pub const EXIT_CODES: &str = "\
@@ -24,6 +26,8 @@ Exit codes:
 /// How the cluster names its limits for keys with a TTL.
 const LONGEST_TTL: &str = "the TTL in milliseconds";
 const MOST_LEASES: &str = "the number of leases in one range";
+
+const MAYBE_CHANGED: &str = "the change may have been made or may still be";
 
 /// The exit code if the key has no value or a condition does not hold.
 pub const NO: u8 = 1;
@@ -158,5 +162,70 @@ impl From<std::io::Error> for Failure {
             ErrorKind::BrokenPipe => Failure::Unread,
             _ => Failure::local("writing the result", error),
         }
+    }
+}
+
+impl From<admin_client::Error> for Failure {
+    fn from(error: admin_client::Error) -> Self {
+        let admin_client::Error { kind, message, address, gave_up_after, outcome_unknown } = error;
+        let unavailable = |why: String| {
+            let gave_up = gave_up_after.map(|timeout| format!("gave up after {timeout:?}"));
+            Failure::Unavailable(
+                Vec::from_iter(gave_up.into_iter().chain(address.clone()).chain([why])).join(": "),
+            )
+        };
+        let failure = match kind {
+            Kind::NoResponse | Kind::NoLeader => unavailable(message),
+            Kind::NotLeader { .. } => unavailable(format!("the leader is changing: {message}; try again")),
+            Kind::Fenced => Failure::Refused(format!(
+                "the members have just changed: {message}; check them and try again"
+            )),
+            Kind::NotNow => Failure::Refused(format!("not possible right now: {message}; try again later")),
+            Kind::Unsafe { silent } => {
+                Failure::Refused(format!("{message} (no response from node {})", ids(&silent)))
+            }
+            Kind::Unimplemented => Failure::Refused(format!(
+                "{} runs a version that does not know this call: upgrade all members first",
+                address.as_deref().unwrap_or("the node")
+            )),
+            Kind::MemberNeeded | Kind::NeedsUpgrade | Kind::Invalid | Kind::Internal | Kind::Other => {
+                Failure::Refused(message)
+            }
+            Kind::Denied => Error::Denied { message }.into(),
+            Kind::BadAddress => Failure::Usage(message),
+        };
+        if outcome_unknown {
+            Failure::Unknown(format!("{MAYBE_CHANGED}: check `kvctl ranges` ({failure})"))
+        } else {
+            failure
+        }
+    }
+}
+
+/// Converts the error of an administrative call that changes nothing.
+pub fn read_failure(status: Status) -> Failure {
+    admin_client::Error::from(status).into()
+}
+
+/// Converts the error of a change of the members or the policy. Without a response, the change may have been made.
+pub fn change_failure(status: impl Into<admin_client::Error>) -> Failure {
+    match status.into() {
+        error if error.kind == Kind::NoResponse => {
+            Failure::Unknown(format!("{MAYBE_CHANGED}: check `kvctl admin status` ({error})"))
+        }
+        refusal => refusal.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_without_a_response_may_have_been_made() {
+        let failure = change_failure(Status::unavailable("broken"));
+        assert!(matches!(&failure, Failure::Unknown(why) if why.contains("broken")), "{failure:?}");
+        assert!(matches!(read_failure(Status::unavailable("broken")), Failure::Unavailable(_)));
+        assert!(matches!(change_failure(Status::invalid_argument("no")), Failure::Refused(_)));
     }
 }

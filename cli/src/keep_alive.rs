@@ -8,9 +8,8 @@ use clap::{Args as ClapArgs, value_parser};
 use kvcluster::{Client, Error, GetResponse};
 use tokio::time::{Instant, sleep_until};
 
-use crate::args::Connection;
 use crate::bytes::{parse, quoted};
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::{Failure, NO};
 use crate::output::{Format, Object, print, tell};
 use crate::signals::Signals;

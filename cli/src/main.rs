@@ -7,8 +7,8 @@ mod backup;
 mod batch;
 mod bytes;
 mod certs;
-mod channel;
 mod cluster;
+mod connection;
 mod data;
 mod failure;
 mod founders;
@@ -22,6 +22,7 @@ mod ranges;
 mod recover;
 mod regions;
 mod restore;
+mod retry;
 mod rules;
 mod script;
 mod settings;
@@ -37,7 +38,6 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches, Parser};
 
 use args::{Args, Command};
-use channel::Dialer;
 use failure::Failure;
 
 fn main() -> ExitCode {
@@ -62,11 +62,6 @@ fn block_on(command: impl Future<Output = Result<ExitCode, Failure>>) -> ExitCod
     result.unwrap_or_else(|failure| failure.report())
 }
 
-/// Returns the time on the clock of this machine.
-fn wall_time() -> ::backup::Time {
-    ::backup::Time(jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0))
-}
-
 async fn run(mut args: Args) -> Result<ExitCode, Failure> {
     args.read_endpoints()?;
     args.prefer_socket()?;
@@ -80,18 +75,12 @@ async fn run(mut args: Args) -> Result<ExitCode, Failure> {
             Ok(ExitCode::SUCCESS)
         }
         Command::Certs(certs) => certs::make(&certs, format),
-        Command::Admin(admin) => admin::run(admin, &Dialer::for_administration(&connection)?, format).await,
-        Command::Access(access) => {
-            access::run(access, &Dialer::for_administration(&connection)?, format).await
-        }
-        Command::Ranges(ranges) => {
-            ranges::run(ranges, &Dialer::for_administration(&connection)?, format).await
-        }
+        Command::Admin(admin) => admin::run(admin, &connection.admin_dialer()?, format).await,
+        Command::Access(access) => access::run(access, &connection.admin_dialer()?, format).await,
+        Command::Ranges(ranges) => ranges::run(ranges, &connection.admin_dialer()?, format).await,
         Command::Backup(backup) => backup::run(backup, &connection, format).await,
         Command::Restore(restore) => restore::run(restore, &connection, format).await,
-        Command::Recover(recover) => {
-            recover::run(recover, &Dialer::for_administration(&connection)?, format).await
-        }
+        Command::Recover(recover) => recover::run(recover, &connection.admin_dialer()?, format).await,
         Command::Get(get) => data::get(&connection, format, get).await,
         Command::Put(put) => data::put(&connection, format, put).await,
         Command::Cas(cas) => data::cas(&connection, format, cas).await,

@@ -109,6 +109,11 @@ fn take_zone<'a>(words: &mut Vec<&'a str>) -> Option<&'a str> {
     Some("Z")
 }
 
+/// Returns the time on the clock of this machine.
+pub fn wall_time() -> Time {
+    Time(jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,6 +5,8 @@ use std::time::Duration;
 use indicatif::{HumanBytes, HumanDuration};
 use proto::admin::v1::{MemberRole, NodeStatusResponse, Placement};
 
+use crate::failure::Failure;
+use crate::output::ids;
 use crate::output::{Object, tell};
 
 /// Returns whether the cluster has been split, according to a member.
@@ -75,4 +77,13 @@ pub fn object(placement: &Placement) -> Object {
         .with("blocked", placement.blocked)
         .with("bytes_to_copy", placement.bytes_to_copy)
         .with("seconds_left", placement.seconds_left)
+}
+
+/// Fails unless the leader lists `node` as a member.
+pub fn require_member(leader: &NodeStatusResponse, node: u64) -> Result<(), Failure> {
+    let members: Vec<_> = leader.members.iter().map(|member| member.node).collect();
+    if members.contains(&node) {
+        return Ok(());
+    }
+    Err(Failure::Refused(format!("node {node} is not a member: the members are {}", ids(&members))))
 }

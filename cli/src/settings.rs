@@ -104,7 +104,8 @@ mod tests {
     use clap::{CommandFactory, FromArgMatches};
 
     use super::*;
-    use crate::args::{Args, Connection};
+    use crate::args::Args;
+    use crate::connection::Connection;
 
     fn read(content: &str) -> Result<Connection, String> {
         let command = with_defaults(Args::command(), Path::new("/etc/kvctl.yaml"), content.as_bytes());

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
+use admin_client::{Dialer, PAUSE, leader_now};
 use proto::admin::v1::{FaultTolerance, NodeStatusResponse, RangeSample};
 use proto::v1::ToleranceSummary;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use crate::admin::call::{PAUSE, leader_now};
 use crate::bytes::line;
-use crate::channel::Dialer;
 use crate::output::{Object, ids, tell};
 
 /// How long a leader may take to judge the cluster after an election or a change.

@@ -10,9 +10,9 @@ use clap::builder::NonEmptyStringValueParser;
 use kvcluster::{Committed, Error, Test, Transaction, VersionedValue};
 use sha2::{Digest, Sha256};
 
-use crate::args::Connection;
 use crate::bytes::{line, parse, quoted, to_hex};
-use crate::data::{connect, ended, text, with_current};
+use crate::connection::{Connection, connect};
+use crate::data::{ended, text, with_current};
 use crate::failure::{Failure, NO};
 use crate::output::{Format, Object, print, tell};
 use crate::script::{Step, steps};

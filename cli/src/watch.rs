@@ -14,9 +14,8 @@ use tokio::net::unix::pipe;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::args::Connection;
 use crate::bytes::{line, parse};
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::Failure;
 use crate::output::{Format, Object, tell};
 use crate::signals::Signals;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use ::access::{Caller, Missing, Need, Rules, check_spaces, check_subject, stage};
+use admin_client::{Dialer, Node, leader, leader_now};
 use clap::{Args, Subcommand};
 use proto::admin::v1::{
     GetPolicyRequest, GetPolicyResponse, MemberTls, Policy, SecurityStatus, SetPolicyRequest, StoredPolicy,
@@ -14,11 +15,10 @@ use proto::admin::v1::{
 };
 use tonic::Code;
 
-use crate::admin::Endpoints;
-use crate::admin::call::{Node, change_failure, leader, leader_now, patiently, refusal};
-use crate::channel::Dialer;
-use crate::failure::{Failure, NO};
+use crate::connection::Endpoints;
+use crate::failure::{Failure, NO, change_failure, read_failure};
 use crate::output::{Format, Object, print};
+use crate::retry::while_unavailable;
 
 #[derive(Args, Debug)]
 pub struct AccessArgs {
@@ -74,7 +74,7 @@ pub async fn run(args: AccessArgs, dialer: &Dialer, format: Format) -> Result<Ex
 }
 
 async fn get_policy(node: &mut Node) -> Result<GetPolicyResponse, Failure> {
-    Ok(node.security.get_policy(GetPolicyRequest {}).await.map_err(refusal)?.into_inner())
+    Ok(node.security.get_policy(GetPolicyRequest {}).await.map_err(read_failure)?.into_inner())
 }
 
 async fn policy_of(node: &mut Node) -> Result<(Policy, SecurityStatus), Failure> {
@@ -125,7 +125,7 @@ async fn apply(endpoints: &[String], dialer: &Dialer, format: Format, path: &Pat
             Err(status) => Err(change_failure(status)),
         }
     };
-    let policy = patiently(dialer.timeout, set).await?;
+    let policy = while_unavailable(dialer.timeout, set).await?;
     let in_effect = async || {
         let (_, status) = policy_of(&mut leader_now(endpoints, dialer).await?.0).await?;
         if is_in_effect(&policy, &status) {
@@ -134,7 +134,7 @@ async fn apply(endpoints: &[String], dialer: &Dialer, format: Format, path: &Pat
         let why = Some(status.waiting_for).filter(|why| !why.is_empty());
         Err(Failure::Unavailable(why.unwrap_or_else(|| "the members are still changing over".to_owned())))
     };
-    patiently(dialer.timeout, in_effect).await.map_err(|failure| {
+    while_unavailable(dialer.timeout, in_effect).await.map_err(|failure| {
         Failure::Unknown(format!("the policy is stored, but its modes are not in effect yet: {failure}. `kvctl access` shows when they are"))
     })?;
     Ok(print(format, Object::default().with("grants", policy.grants.len()), || {

@@ -1,6 +1,7 @@
 //! Shows the policy, and what all members have counted.
 
 use ::access::verb_name;
+use admin_client::{Dialer, Node, leader};
 use proto::admin::v1::{
     GetReportRequest, GetReportResponse, Grant, MemberTls, PlainCaller, Policy, SecurityStatus,
     UngrantedCalls,
@@ -10,10 +11,8 @@ use time::OffsetDateTime;
 
 use super::file::{access_name, tls_name};
 use super::{is_in_effect, policy_of};
-use crate::admin::call::{Node, leader, refusal};
 use crate::bytes::line;
-use crate::channel::Dialer;
-use crate::failure::Failure;
+use crate::failure::{Failure, read_failure};
 use crate::output::{Format, Object, print, table, tell};
 
 /// What the members have counted, each entry with its node id.
@@ -36,9 +35,13 @@ pub async fn show(endpoints: &[String], dialer: &Dialer, format: Format) -> Resu
             let mut security = if node == cluster.node {
                 leading.security.clone()
             } else {
-                Node::connect(&member.peer_address, dialer)?.security
+                Node::new(&member.peer_address, dialer)?.security
             };
-            security.get_report(GetReportRequest {}).await.map(tonic::Response::into_inner).map_err(refusal)
+            security
+                .get_report(GetReportRequest {})
+                .await
+                .map(tonic::Response::into_inner)
+                .map_err(read_failure)
         };
         match report.await {
             Ok(GetReportResponse { ungranted, plain }) => {

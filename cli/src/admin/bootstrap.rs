@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use admin_client::{Dialer, Node, PAUSE};
 use proto::admin::v1::{BootstrapRequest, FirstVoter, NodeState, NodeStatusResponse};
 use tokio::time::sleep;
 use tonic::Code;
 
-use super::call::{Node, PAUSE, change_failure, patiently, reach};
-use crate::channel::Dialer;
-use crate::failure::Failure;
+use crate::failure::{Failure, change_failure};
 use crate::output::{Format, Object, print};
+use crate::retry::while_unavailable;
 
 /// A node and its status.
 struct Seen {
@@ -38,7 +38,7 @@ pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) ->
             Err(Refused { failure, .. }) => return Err(failure),
         }
     };
-    let leads = patiently(dialer.timeout, async || leads(&mut seen).await).await;
+    let leads = while_unavailable(dialer.timeout, async || leads(&mut seen).await).await;
     leads.map_err(|failure| {
         let what = format!("cluster {cluster_id} was created, but has no leader yet");
         Failure::Unknown(format!("{what}: {failure}. `kvctl admin status` shows what each node knows"))
@@ -51,7 +51,7 @@ pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) ->
 async fn look(endpoints: &[String], dialer: &Dialer) -> Result<Vec<Seen>, Failure> {
     let mut seen = Vec::new();
     for endpoint in endpoints {
-        let (node, status) = reach(endpoint, dialer).await?;
+        let (node, status) = Node::reach(endpoint, dialer).await?;
         seen.push(Seen { endpoint: endpoint.clone(), node, status });
     }
     Ok(seen)
@@ -148,7 +148,7 @@ async fn begin(seen: &mut [Seen], request: &BootstrapRequest) -> Result<(), Refu
     let mut nodes: Vec<_> = seen.iter_mut().collect();
     nodes.sort_by_key(|of| of.status.cluster_id.is_empty());
     for (of, begun) in nodes.into_iter().zip(0..) {
-        let Err(status) = of.node.client.bootstrap(request.clone()).await else { continue };
+        let Err(status) = of.node.admin.bootstrap(request.clone()).await else { continue };
         let again = status.code() == Code::Unavailable;
         let failure = change_failure(status);
         let failure = match begun {
@@ -175,7 +175,7 @@ async fn leads(seen: &mut [Seen]) -> Result<(), Failure> {
         match node.status().await {
             Ok(status) if status.state() == NodeState::Leader && status.ready => return Ok(()),
             Ok(status) => why = format!("{endpoint} is not ready: {}", status.not_ready_reason),
-            Err(failure) => why = failure.to_string(),
+            Err(error) => why = Failure::from(error).to_string(),
         }
     }
     Err(Failure::Unavailable(why))

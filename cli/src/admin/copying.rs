@@ -2,14 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use admin_client::{Dialer, Node};
 use futures_util::future::join_all;
 use proto::admin::v1::range_move::Reason;
 use proto::admin::v1::{NodeStatusResponse, Placement};
 use tokio::time::timeout;
 
-use super::call::Node;
 use super::wait::PERIOD;
-use crate::channel::Dialer;
 
 /// A copy shows no progress while it waits for its turn or is installed, so it gets this many times the patience.
 const COPY_FACTOR: u32 = 4;
@@ -26,9 +25,8 @@ pub struct Transfers {
 impl Transfers {
     /// Asks all members. Those that do not answer at once are left out.
     pub async fn ask(leader: &NodeStatusResponse, dialer: &Dialer) -> Self {
-        let ask = async |address: &str| {
-            timeout(PERIOD, Node::connect(address, dialer).ok()?.status()).await.ok()?.ok()
-        };
+        let ask =
+            async |address: &str| timeout(PERIOD, Node::new(address, dialer).ok()?.status()).await.ok()?.ok();
         let answers = join_all(leader.members.iter().map(|member| ask(&member.peer_address))).await;
         let members = || answers.iter().flatten();
         let failed = members().find(|member| !member.snapshot_failure.is_empty());

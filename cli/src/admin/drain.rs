@@ -3,18 +3,16 @@
 use std::fmt::Display;
 use std::time::Instant;
 
+use admin_client::{Dialer, Nodes, leader, leader_within};
 use clap::Args as ClapArgs;
 use proto::admin::v1::{DrainNodeRequest, MemberRole, NodeStatusResponse};
 use tokio::time::sleep;
 
-use super::call::{leader, leader_now, patiently, require_member};
 use super::emptying::{Emptying, shortage};
 use super::wait::{PATIENCE, PERIOD};
-use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, tell};
-use crate::placement::{drain_of, is_leaving, is_split};
-use crate::ranges::call::Nodes;
+use crate::placement::{drain_of, is_leaving, is_split, require_member};
 
 const HELP: &str = "\
 The member gives up each copy once another node has taken it, so no range loses a copy. It stays a member, keeps its \
@@ -76,7 +74,11 @@ impl Drain {
 }
 
 async fn order(nodes: &Nodes<'_>, request: DrainNodeRequest) -> Result<(), Failure> {
-    nodes.change(&mut None, async |mut leader| leader.drain_node(request).await).await.map(drop)
+    nodes
+        .change(&mut None, async |mut leader| leader.drain_node(request).await)
+        .await
+        .map(drop)
+        .map_err(Failure::from)
 }
 
 /// Calls a removal off until it stays so. The leader goes on with a call for some seconds after its caller has left.
@@ -84,7 +86,7 @@ async fn outlast_removal(nodes: &Nodes<'_>, node: u64) -> Result<(), Failure> {
     let begun = Instant::now();
     while begun.elapsed() < PATIENCE {
         sleep(PERIOD).await;
-        let status = nodes.leader().await.map_err(|failure| {
+        let status = nodes.leader().await.map_err(Failure::from).map_err(|failure| {
             Failure::Unknown(format!("the removal may go on: repeat the command ({failure})"))
         })?;
         require_member(&status, node)?;
@@ -123,7 +125,7 @@ async fn until_empty(
 ) -> Result<(), Failure> {
     let (mut emptying, patience) = (Emptying::new(node, format), dialer.timeout.max(PATIENCE));
     loop {
-        let found = patiently(patience, async || leader_now(endpoints, dialer).await).await;
+        let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
         let (_, status) = found.map_err(|failure| unfinished(node, failure))?;
         if emptying.look(&status, dialer).await {
             return Ok(());

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use admin_client::Dialer;
 use indicatif::HumanBytes;
 use proto::admin::v1::NodeStatusResponse;
 
 use super::copying::{Copying, Transfers};
 use super::display::{Display, Progress, Task};
-use crate::channel::Dialer;
 use crate::output::Format;
 use crate::placement::drain_of;
 

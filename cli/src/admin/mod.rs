@@ -1,7 +1,6 @@
 //! Commands that administer the members.
 
 pub mod bootstrap;
-pub mod call;
 mod copying;
 mod display;
 mod drain;
@@ -13,19 +12,19 @@ mod wait;
 
 use std::process::ExitCode;
 
+use admin_client::{Dialer, Node, leader, leader_status_if_prompt};
 use clap::{Args as ClapArgs, Subcommand};
 use proto::admin::v1::{
     AddLearnerRequest, ChangeResponse, MemberRequest, NodeStatusResponse, ReserveMemberRequest,
     TransferLeadershipRequest,
 };
 
-use crate::channel::Dialer;
-use crate::failure::Failure;
+use crate::connection::Endpoints;
+use crate::failure::{Failure, change_failure};
 use crate::output::{Format, Object, print, tell};
 use crate::placement::{is_leaving, is_split, warn_of_fewer_copies};
 use crate::tolerance::warn_of_risks;
 use crate::{regions, rules};
-use call::{Node, change_failure, glance_at_leader, leader, reach};
 
 const EXAMPLES: &str = "\
 A node with an empty disk waits to join a cluster. To create a cluster from three such nodes:
@@ -38,20 +37,6 @@ To add another empty node, which runs at 10.0.0.4:
   kvctl admin promote 4 --admin-endpoint 10.0.0.1:7401                  make it a voter
 
 The leader makes all changes. kvctl finds it through any member.";
-
-#[derive(ClapArgs, Debug)]
-pub struct Endpoints {
-    /// Addresses of nodes as host:port (port 7401), separated by commas
-    #[arg(
-        // Must differ from the id of `--endpoints`, which could not be used here otherwise.
-        id = "admin_endpoints",
-        long = "admin-endpoint",
-        global = true,
-        env = "KVCTL_ADMIN_ENDPOINT",
-        default_value = crate::args::ADMIN_ENDPOINT
-    )]
-    pub list: Vec<String>,
-}
 
 #[derive(ClapArgs, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -129,7 +114,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
                 )));
             }
             let request = MemberRequest { planned_on: status.configuration_at, node };
-            let answer = leader.client.promote(request).await.map_err(change_failure)?.into_inner();
+            let answer = leader.admin.promote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a voter")?;
             warn_of_risks(&endpoints, dialer).await;
         }
@@ -137,7 +122,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
             let (mut leader, status) = leader(&endpoints, dialer).await?;
             warn_of_fewer_copies(&status, node);
             let request = MemberRequest { planned_on: status.configuration_at, node };
-            let answer = leader.client.demote(request).await.map_err(change_failure)?.into_inner();
+            let answer = leader.admin.demote(request).await.map_err(change_failure)?.into_inner();
             changed(format, &answer, node, "is a learner")?;
             warn_of_risks(&endpoints, dialer).await;
         }
@@ -146,8 +131,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
         AdminCommand::Transfer { node } => {
             let (mut leader, status) = leader(&endpoints, dialer).await?;
             let request = TransferLeadershipRequest { to: node.unwrap_or(0) };
-            let to =
-                leader.client.transfer_leadership(request).await.map_err(change_failure)?.into_inner().to;
+            let to = leader.admin.transfer_leadership(request).await.map_err(change_failure)?.into_inner().to;
             print(format, Object::default().with("to", to), || format!("leadership goes to node {to}"))?;
             if let Some(objection) = regions::objection(&status, None, to) {
                 tell(objection);
@@ -155,10 +139,11 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
         }
         AdminCommand::Status => {
             for endpoint in &endpoints {
-                let (_, mut status) = reach(endpoint, dialer).await?;
+                let (_, mut status) = Node::reach(endpoint, dialer).await?;
                 if (is_split(&status) || !rules::of(&status).is_empty())
                     && status.leader != status.node
-                    && let Some(leader) = glance_at_leader(std::slice::from_ref(endpoint), dialer).await
+                    && let Some(leader) =
+                        leader_status_if_prompt(std::slice::from_ref(endpoint), dialer).await
                 {
                     (status.placement, status.tolerance) = (leader.placement, leader.tolerance);
                     status.rules = leader.rules;
@@ -172,7 +157,7 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
 
 async fn reserve(node: &mut Node, status: &NodeStatusResponse, abandon: u64) -> Result<u64, Failure> {
     let request = ReserveMemberRequest { planned_on: status.configuration_at, abandon };
-    Ok(node.client.reserve_member(request).await.map_err(change_failure)?.into_inner().node)
+    Ok(node.admin.reserve_member(request).await.map_err(change_failure)?.into_inner().node)
 }
 
 async fn add(
@@ -183,7 +168,7 @@ async fn add(
     node: Option<u64>,
     wait: bool,
 ) -> Result<(), Failure> {
-    let (mut member, new) = reach(new_node, dialer).await?;
+    let (mut member, new) = Node::reach(new_node, dialer).await?;
     let (mut leader, status) = leader(endpoints, dialer).await?;
     let known = status.members.iter().find(|member| member.disk_id == new.disk_id).map(|member| member.node);
     // If the leader changed while a node was being added, the node may already have the id that is still reserved.
@@ -205,7 +190,7 @@ async fn add(
         boot_counter: new.boot_counter,
         peer_address: new_node.to_owned(),
     };
-    let answer = leader.client.add_learner(request).await.map_err(change_failure)?.into_inner();
+    let answer = leader.admin.add_learner(request).await.map_err(change_failure)?.into_inner();
     if !wait || !answer.error.is_empty() {
         return changed(format, &answer, node, "is a learner; promote it when it has caught up");
     }

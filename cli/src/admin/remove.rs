@@ -6,20 +6,18 @@
 use std::fmt::Display;
 use std::time::Instant;
 
+use admin_client::{Dialer, Kind, Node, PAUSE, leader, leader_within};
 use clap::Args as ClapArgs;
-use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::{
     Change, ChangeMembersRequest, ChangeResponse, MemberRequest, MemberRole, NodeStatusResponse, change,
 };
 use tokio::time::sleep;
 use tonic::{Response, Status};
 
-use super::call::{Node, PAUSE, change_failure, detail, leader, leader_now, patiently};
 use super::changed;
 use super::emptying::{Emptying, shortage};
 use super::wait::PATIENCE;
-use crate::channel::Dialer;
-use crate::failure::Failure;
+use crate::failure::{Failure, change_failure};
 use crate::output::{Format, tell};
 use crate::placement::{drain_of, is_live, is_split, warn_of_fewer_copies};
 use crate::tolerance::warn_of_risks;
@@ -84,7 +82,7 @@ impl Remove {
                 return Err(failure);
             }
             sleep(PAUSE).await;
-            let found = patiently(patience, async || leader_now(endpoints, dialer).await).await;
+            let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
             (asked, status) = found.map_err(|failure| unfinished(node, failure))?;
             let (is, is_leaving) = (role(&status, node), drain_of(&status, node).is_some());
             if is.is_none() && status.configuration_committed {
@@ -131,11 +129,11 @@ impl Remove {
         let answer = if gone {
             let changes = vec![Change { kind: Some(change::Kind::Remove(node)) }];
             leader
-                .client
+                .admin
                 .change_members(ChangeMembersRequest { planned_on, changes, gone, accept_data_loss })
                 .await
         } else {
-            leader.client.remove(MemberRequest { planned_on, node }).await
+            leader.admin.remove(MemberRequest { planned_on, node }).await
         };
         answer.map(Response::into_inner)
     }
@@ -154,14 +152,12 @@ fn announce(leader: &NodeStatusResponse, node: u64) {
 
 /// Returns whether another call would fail as well, and the failure.
 fn judge(status: Status) -> (bool, Failure) {
-    let kind = detail(&status).and_then(|detail| detail.kind);
-    let failure = change_failure(status);
-    if matches!(&kind, Some(Kind::Unsafe(at_risk)) if at_risk.ranges.is_some()) {
-        return (true, Failure::Refused(format!("{failure}. {INSIST}")));
+    let error = admin_client::Error::from(status);
+    if error.kind == Kind::MemberNeeded {
+        return (true, Failure::Refused(format!("{error}. {INSIST}")));
     }
-    let may_pass = matches!(kind, Some(Kind::NotNow(_) | Kind::NotLeader(_) | Kind::Fenced(_)))
-        || matches!(failure, Failure::Unknown(_));
-    (!may_pass, failure)
+    let may_pass = error.is_unavailable() || matches!(error.kind, Kind::NotNow | Kind::Fenced);
+    (!may_pass, change_failure(error))
 }
 
 fn role(status: &NodeStatusResponse, node: u64) -> Option<MemberRole> {

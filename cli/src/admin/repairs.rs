@@ -2,14 +2,13 @@
 
 use std::time::Instant;
 
+use admin_client::{Dialer, leader_within};
 use proto::admin::v1::{NodeStatusResponse, Placement};
 use tokio::time::sleep;
 
-use super::call::{leader_now, patiently};
 use super::copying::{Copying, Transfers};
 use super::display::{Display, Progress, Task};
 use super::wait::{PATIENCE, PERIOD};
-use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, ids};
 use crate::placement::{drain_of, is_live, is_split};
@@ -27,7 +26,7 @@ pub async fn until_repaired(
     let unfinished =
         |why| Failure::Unknown(format!("node {node} was added, but ranges still lack copies: {why}"));
     loop {
-        let found = patiently(patience, async || leader_now(endpoints, dialer).await).await;
+        let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
         let (_, leader) = found.map_err(|failure| unfinished(failure.to_string()))?;
         if !is_split(&leader) {
             return Ok(());

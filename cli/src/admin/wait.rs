@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use admin_client::{Dialer, Node, leader_now};
 use proto::admin::v1::{NodeStatusResponse, RangeCounts};
 use tokio::time::sleep;
 
-use super::call::{Node, leader_now, patiently};
 use super::display::{Display, Progress, Task};
-use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::output::{Format, copied};
+use crate::retry::while_unavailable;
 
 /// The interval between looks at the member, which updates its figures every second.
 pub const PERIOD: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ pub async fn until_caught_up(
             let (_, leader) = leader_now(endpoints, dialer).await?;
             remaining(node, &leader, &member.status().await?)
         };
-        let remaining = patiently(dialer.timeout.max(PATIENCE), look).await.map_err(|failure| {
+        let remaining = while_unavailable(dialer.timeout.max(PATIENCE), look).await.map_err(|failure| {
             Failure::Unknown(format!("node {node} was added, but the wait for it has ended: {failure}"))
         })?;
         let Some(progress) = remaining else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! Reads the etcd keyspace of a cluster through the port for administration.
 
+use admin_client::{Channel, Dialer, Nodes};
 use backup::Error;
 use bytes::Bytes;
 use proto::admin::v1::etcd_data_client::EtcdDataClient;
@@ -10,8 +11,6 @@ use proto::admin::v1::{
 use tonic::{Code, Response, Status};
 
 use super::place::of_cluster;
-use crate::channel::{Channel, Dialer};
-use crate::ranges::call::Nodes;
 
 /// The limit for a response. It has all leases, or at least one whole revision.
 const MESSAGE_BYTES: usize = 1 << 30;
@@ -23,7 +22,7 @@ pub struct Keyspace<'a>(pub Nodes<'a, Client>);
 impl<'a> Keyspace<'a> {
     pub fn at(endpoints: &[String], dialer: &'a Dialer) -> Self {
         let connect = |channel| Client::new(channel).max_decoding_message_size(MESSAGE_BYTES);
-        Self(Nodes::of(connect, "the etcd keyspace", endpoints.to_vec(), dialer))
+        Self(Nodes::of(connect, endpoints.to_vec(), dialer))
     }
 
     async fn read<T>(&self, call: impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Error> {

@@ -14,8 +14,7 @@ use std::process::ExitCode;
 
 use clap::{Args as ClapArgs, Subcommand};
 
-use crate::admin::Endpoints;
-use crate::args::Connection;
+use crate::connection::{Connection, Endpoints};
 use crate::failure::Failure;
 use crate::output::{Format, Summary};
 use crate::private::create_only_private_files;

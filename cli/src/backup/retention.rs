@@ -9,8 +9,9 @@ use clap::Args as ClapArgs;
 
 use super::Stored;
 use crate::failure::Failure;
+use crate::moment::wall_time;
 use crate::output::{Object, tell};
-use crate::{values, wall_time};
+use crate::values;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;

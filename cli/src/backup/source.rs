@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use admin_client::{Channel, Dialer, Nodes, leader};
 use backup::worker::{About, Cluster, Page};
 use backup::{Error, Time};
 use bytes::Bytes;
@@ -16,16 +17,12 @@ use tonic::{Code, Response};
 
 use super::etcd::Keyspace;
 use super::place::of_cluster;
-use crate::admin::call::{leader, refusal};
-use crate::args::Connection;
-use crate::channel::{Channel, Dialer};
-use crate::data::connect;
-use crate::failure::Failure;
+use crate::connection::{Connection, connect};
+use crate::failure::{Failure, read_failure};
+use crate::moment::wall_time;
 use crate::output::ids;
-use crate::ranges::call::Nodes;
 use crate::ranges::list::fetch;
 use crate::transfer::DEADLINE;
-use crate::wall_time;
 
 /// Below this cluster version there is no etcd keyspace, and members may not know its calls.
 const ETCD_VERSION: u32 = 12;
@@ -49,7 +46,7 @@ fn row(key: Bytes, version: u64, value: Option<Bytes>, ttl: Option<Duration>) ->
 impl Source {
     /// Fails soon if the cluster cannot be reached. Later calls wait for long.
     pub async fn connect(connection: &Connection, endpoints: &[String]) -> Result<Self, Failure> {
-        let (dialer, client) = (Dialer::for_administration(connection)?, connect(connection).await?);
+        let (dialer, client) = (connection.admin_dialer()?, connect(connection).await?);
         let (cluster_id, other) =
             (leader(endpoints, &dialer).await?.1.cluster_id, client.cluster().await?.cluster_id);
         if cluster_id != other {
@@ -80,7 +77,7 @@ impl Source {
     }
 
     fn bookmarks(&self) -> Nodes<'_, BookmarksClient<Channel>> {
-        Nodes::of(BookmarksClient::new, "backups", self.endpoints.clone(), &self.dialer)
+        Nodes::of(BookmarksClient::new, self.endpoints.clone(), &self.dialer)
     }
 }
 
@@ -97,7 +94,7 @@ impl Cluster for Source {
             )));
         }
         let policy = node.security.get_policy(GetPolicyRequest {}).await;
-        let policy = policy.map_err(|status| of_cluster(refusal(status)))?.into_inner();
+        let policy = policy.map_err(|status| of_cluster(read_failure(status)))?.into_inner();
         Ok(About {
             cluster_id: status.cluster_id,
             origin: status.origin,

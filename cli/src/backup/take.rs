@@ -14,11 +14,12 @@ use tokio::time::sleep;
 use super::place::{PlaceArgs, warn_of_unreadable};
 use super::source::Source;
 use super::{list, retention};
-use crate::args::Connection;
+use crate::connection::Connection;
 use crate::failure::Failure;
+use crate::moment::wall_time;
 use crate::output::{Format, Object, print, progress, tell};
 use crate::signals::Signals;
-use crate::{values, wall_time};
+use crate::values;
 
 /// The time between two layers of a continuous backup.
 const INTERVAL: Duration = Duration::from_secs(10);

@@ -3,7 +3,9 @@
 
 use std::num::NonZeroU64;
 use std::path::PathBuf;
+use std::time::Duration;
 
+use admin_client::Dialer;
 use backup::storage::Storage;
 use backup::{Chain, Piece, Time};
 use bytes::Bytes;
@@ -19,13 +21,17 @@ use super::place::PlaceArgs;
 use super::scratch::Scratch;
 use super::{Stored, list};
 use crate::bytes::quoted;
-use crate::channel::Dialer;
+use crate::connection::member_tls_client;
 use crate::failure::Failure;
+use crate::moment::wall_time;
 use crate::output::{Object, progress};
 use crate::restore::nodes::restore_trial;
 use crate::signals::Signals;
 use crate::transfer::DEADLINE;
-use crate::{values, wall_time};
+use crate::values;
+
+/// The timeout of calls to the scratch node.
+const SCRATCH_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(ClapArgs, Debug)]
 pub struct Verify {
@@ -172,7 +178,7 @@ impl Verify {
     ) -> Result<(Digest, Digest), Failure> {
         let mut node = Scratch::start(&self.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
         let scanned = async {
-            let dialer = Dialer::for_scratch(node.tls.clone())?;
+            let dialer = Dialer::new(SCRATCH_TIMEOUT, Some(member_tls_client(node.tls.clone())?));
             restore_trial(&node.admin, &dialer, storage, chain, keys, progress).await?;
             let client = Client::builder([&node.client])
                 .tls(node.tls.clone())

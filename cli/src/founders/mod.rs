@@ -7,15 +7,15 @@ mod node;
 pub use load::ATTEMPTS;
 pub use node::Founder;
 
+use admin_client::Dialer;
 use backup::worker::MAX_CLOCK_SKEW;
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::{BeginFoundingRequest, FoundingPlan, NodeState, OpenRequest};
 use recovery::plan::Beginning;
 
-use crate::admin::call::patiently;
-use crate::channel::Dialer;
 use crate::failure::Failure;
-use crate::wall_time;
+use crate::moment::wall_time;
+use crate::retry::while_unavailable;
 
 /// Chooses what is new about a cluster. Fails unless the clock of this machine agrees with the lower median of the nodes'
 /// clocks. A time that is ahead would stay in the timestamps for good. With one that is behind, a restored cluster would
@@ -47,7 +47,7 @@ pub async fn stored_plan(nodes: &mut [Founder]) -> Result<Option<FoundingPlan>, 
 /// Waits until every range of these nodes has a leader.
 pub async fn wait_until_serving(nodes: &mut [Founder]) -> Result<(), Failure> {
     let serve = async |node: &mut Founder| {
-        patiently(node.patience, async || {
+        while_unavailable(node.patience, async || {
             node.refresh().await?;
             let leaderless = node.status.ranges.map_or(0, |ranges| ranges.leaderless);
             if node.status.ready && node.status.leader > 0 && leaderless == 0 {

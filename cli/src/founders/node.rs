@@ -2,15 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use admin_client::{Channel, Dialer, Kind, Node};
 use backup::Time;
-use proto::admin::v1::admin_error_detail::Kind;
 use proto::admin::v1::founding_client::FoundingClient;
 use proto::admin::v1::{HaltRequest, NodeStatusResponse, ReleaseRequest, SurveyRequest, SurveyResponse};
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 
-use crate::admin::call::{Node, detail, patiently, reach, refusal};
-use crate::channel::{Channel, Dialer};
 use crate::failure::Failure;
+use crate::retry::while_unavailable;
 
 /// How long a node may take to start again, at least.
 const RESTART: Duration = Duration::from_secs(60);
@@ -29,9 +28,9 @@ pub struct Founder {
 
 impl Founder {
     pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
-        let (admin, status) = reach(endpoint, dialer).await?;
-        let founding =
-            FoundingClient::new(dialer.unhurried(endpoint)?).max_decoding_message_size(MESSAGE_BYTES);
+        let (admin, status) = Node::reach(endpoint, dialer).await?;
+        let founding = FoundingClient::new(dialer.channel_without_timeout(endpoint)?)
+            .max_decoding_message_size(MESSAGE_BYTES);
         Ok(Self {
             endpoint: endpoint.to_owned(),
             status,
@@ -60,20 +59,20 @@ impl Founder {
         call: impl AsyncFn(FoundingClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, Failure> {
         let endpoint = &self.endpoint;
-        let failed = |status: Status| match (detail(&status).and_then(|detail| detail.kind), status.code()) {
-            (Some(Kind::NotNow(_)), _) | (None, Code::Internal) => {
-                Failure::Unavailable(format!("{endpoint}: {}", status.message()))
+        let failed = |status: Status| {
+            let error = admin_client::Error::from(status);
+            // A node fails calls in these ways while it restarts.
+            let is_restarting = matches!(error.kind, Kind::NotNow | Kind::Internal);
+            if is_restarting {
+                return Failure::Unavailable(format!("{endpoint}: {error}"));
             }
-            (None, Code::Unimplemented) => {
-                Failure::Refused(format!("{endpoint} runs an older version: upgrade it first"))
-            }
-            _ => match refusal(status) {
+            match error.into() {
                 Failure::Unavailable(why) => Failure::Unavailable(format!("{endpoint}: {why}")),
                 Failure::Refused(why) => Failure::Refused(format!("{endpoint}: {why}")),
                 other => other,
-            },
+            }
         };
-        patiently(self.patience, async || {
+        while_unavailable(self.patience, async || {
             call(self.founding.clone()).await.map(Response::into_inner).map_err(failed)
         })
         .await
@@ -97,7 +96,7 @@ impl Founder {
     }
 
     async fn wait_until_halted(&mut self, is_wanted: bool) -> Result<(), Failure> {
-        patiently(self.patience, async || {
+        while_unavailable(self.patience, async || {
             self.refresh().await?;
             let why = || format!("{} has not started again: {}", self.endpoint, self.status.not_ready_reason);
             if self.is_halted() == is_wanted { Ok(()) } else { Err(Failure::Unavailable(why())) }

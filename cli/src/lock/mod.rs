@@ -14,9 +14,8 @@ use clap::builder::NonEmptyStringValueParser;
 use kvcluster::{Client, Error};
 use tokio::time::sleep;
 
-use crate::args::Connection;
 use crate::bytes::{parse, quoted};
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::{Failure, NO};
 use crate::output::{Format, tell};
 use crate::signals::Signals;

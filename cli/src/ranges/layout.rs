@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin_client::Nodes;
 use bytes::Bytes;
 use clap::Args as ClapArgs;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -11,14 +12,13 @@ use proto::admin::v1::{
 };
 use serde_json::Value;
 
-use super::call::Nodes;
 use super::rule;
 use super::split::split_key;
-use crate::admin::call::require_member;
 use crate::bytes::{line, quoted};
 use crate::failure::Failure;
 use crate::output::{Format, Object, ids, print, table, tell};
-use crate::placement::is_split;
+use crate::placement::{is_split, require_member};
+use crate::tolerance::warn_of_risks;
 use crate::{regions, rules};
 
 const HELP: &str = "\
@@ -114,7 +114,7 @@ impl Layout {
         if sets_rest {
             let changed =
                 nodes.change(&mut None, async |mut node| node.set_layout(request.clone()).await).await;
-            changed.map_err(|failure| match sets_regions {
+            changed.map_err(Failure::from).map_err(|failure| match sets_regions {
                 true => Failure::Unknown(format!(
                     "the regions were changed, but the other flags failed: {failure}"
                 )),
@@ -122,7 +122,7 @@ impl Layout {
             })?;
         }
         if sets_regions || sets_rest {
-            status = nodes.leader().await.map_err(|failure| {
+            status = nodes.leader().await.map_err(Failure::from).map_err(|failure| {
                 Failure::Unknown(format!("the layout was changed, but cannot be shown: {failure}"))
             })?;
         }
@@ -148,7 +148,7 @@ impl Layout {
             regions::warn_of_empty(layout, &layout.rules);
         }
         if changes_risks {
-            nodes.warn_of_risks().await;
+            warn_of_risks(&nodes.endpoints, nodes.dialer).await;
         }
         Ok(())
     }

@@ -1,11 +1,11 @@
 //! Lists the ranges.
 
+use admin_client::Nodes;
 use bytes::Bytes;
 use indicatif::HumanBytes;
 use proto::admin::v1::range_move::{Reason, Step};
 use proto::admin::v1::{ListRangesRequest, NodeStatusResponse, Range, RangeMove};
 
-use super::call::Nodes;
 use super::summary;
 use crate::bytes::quoted;
 use crate::failure::Failure;
@@ -34,7 +34,7 @@ pub async fn fetch(nodes: &Nodes<'_>) -> Result<Vec<Range>, Failure> {
 pub async fn run(nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
     let ranges = fetch(nodes).await?;
     let is_split = ranges.iter().any(|range| range.id != UNSPLIT);
-    let leader = if is_split { nodes.glance_at_leader().await } else { None }.unwrap_or_default();
+    let leader = if is_split { nodes.leader_status_if_prompt().await } else { None }.unwrap_or_default();
     let mut listed = ranges.iter().map(|range| Listed::new(range, &leader));
     if format.json {
         listed.try_for_each(|listed| print(format, listed.object(format), String::new))?;

@@ -1,6 +1,5 @@
 //! Commands that list and split ranges, move their leaders, and set their layout and rules.
 
-pub mod call;
 mod layout;
 pub mod list;
 mod rule;
@@ -11,13 +10,12 @@ mod unpin;
 
 use std::process::ExitCode;
 
+use admin_client::{Dialer, Nodes};
 use clap::{Args as ClapArgs, Subcommand};
 
-use crate::admin::Endpoints;
-use crate::channel::Dialer;
+use crate::connection::Endpoints;
 use crate::failure::Failure;
 use crate::output::Format;
-use call::Nodes;
 
 const EXAMPLES: &str = "\
 A cluster begins with one range, which has all keys. Each range has a leader of its own, and copies on some of the members.

@@ -2,13 +2,12 @@
 
 use std::time::Instant;
 
+use admin_client::{Nodes, PAUSE};
 use bytes::Bytes;
 use clap::{Args as ClapArgs, Subcommand};
 use proto::admin::v1::{Rule, SetRegionsRequest};
 use tokio::time::sleep;
 
-use super::call::Nodes;
-use crate::admin::call::PAUSE;
 use crate::bytes::parse;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, table, tell};
@@ -118,7 +117,7 @@ async fn list(nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
     let begun = Instant::now();
     while Judged::all(&leader).any(|rule| rule.is_pending()) && begun.elapsed() < JUDGING {
         sleep(PAUSE).await;
-        leader = nodes.glance_at_leader().await.unwrap_or(leader);
+        leader = nodes.leader_status_if_prompt().await.unwrap_or(leader);
     }
     if format.json {
         Judged::all(&leader).try_for_each(|rule| print(format, rule.object(format), String::new))?;
@@ -134,7 +133,11 @@ async fn list(nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
 
 /// Changes regions or rules.
 pub async fn change(nodes: &Nodes<'_>, request: &SetRegionsRequest) -> Result<(), Failure> {
-    nodes.change(&mut None, async |mut node| node.set_regions(request.clone()).await).await.map(drop)
+    nodes
+        .change(&mut None, async |mut node| node.set_regions(request.clone()).await)
+        .await
+        .map(drop)
+        .map_err(Failure::from)
 }
 
 /// Parses the regions in a flag, which may be absent but not empty.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
+use admin_client::Nodes;
 use bytes::Bytes;
 use clap::{ArgGroup, Args as ClapArgs};
 use futures_util::StreamExt;
@@ -10,7 +11,6 @@ use futures_util::stream::FuturesUnordered;
 use indicatif::{ProgressBar, ProgressFinish};
 use proto::admin::v1::SplitRangeRequest;
 
-use super::call::Nodes;
 use super::list::fetch;
 use crate::bytes::{parse, quoted};
 use crate::data::text;
@@ -115,7 +115,7 @@ async fn bisect<'k>(
                     .await
                 {
                     Ok(_) => Ok([(below, leader.clone()), (above, leader)]),
-                    Err(failure) => Err((key, failure)),
+                    Err(error) => Err((key, Failure::from(error))),
                 }
             });
         }

@@ -1,9 +1,9 @@
 //! Hands over the leadership of a range.
 
+use admin_client::Nodes;
 use clap::Args as ClapArgs;
 use proto::admin::v1::TransferRangeRequest;
 
-use super::call::Nodes;
 use super::list::{UNSPLIT, fetch};
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, tell};
@@ -22,7 +22,7 @@ impl Transfer {
         let Self { range, node } = self;
         // If no node can be reached, this fails with the certainty that nothing was changed.
         let listed = fetch(nodes).await?.into_iter().find(|listed| listed.id == range);
-        let leader = nodes.glance_at_leader().await.filter(|_| listed.is_some() || range == UNSPLIT);
+        let leader = nodes.leader_status_if_prompt().await.filter(|_| listed.is_some() || range == UNSPLIT);
         let request = TransferRangeRequest { range, to: node.unwrap_or(0) };
         let to = nodes.change(&mut None, async |mut node| node.transfer_range(request).await).await?.to;
         print(format, Object::default().with("range", range).with("to", to), || {

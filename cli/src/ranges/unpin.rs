@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use admin_client::Nodes;
 use clap::Args as ClapArgs;
 use kvcluster::Scan;
 use proto::admin::v1::UnpinRangeRequest;
 
-use super::call::Nodes;
 use super::list::fetch;
 use super::split::split_key;
 use crate::bytes::quoted;
@@ -25,13 +25,13 @@ impl Unpin {
     pub async fn run(self, nodes: &Nodes<'_>, format: Format) -> Result<(), Failure> {
         let keys = self.keys.iter().map(|key| split_key(key, format)).collect::<Result<BTreeSet<_>, _>>()?;
         let starts: BTreeSet<_> = fetch(nodes).await?.into_iter().map(|range| range.start).collect();
-        let layout = nodes.glance_at_leader().await.and_then(|leader| leader.layout);
+        let layout = nodes.leader_status_if_prompt().await.and_then(|leader| leader.layout);
         for (done, key) in keys.iter().enumerate() {
             // The list may lack the latest split, so the leader is asked in any case.
             let request = UnpinRangeRequest { key: key.clone() };
             let answer =
                 nodes.change(&mut None, async |mut node| node.unpin_range(request.clone()).await).await;
-            answer.map_err(|failure| match done {
+            answer.map_err(Failure::from).map_err(|failure| match done {
                 0 => failure,
                 _ => Failure::Unknown(format!(
                     "{failure}; {done} of {} keys are done: repeat the command",

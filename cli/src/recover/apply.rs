@@ -1,5 +1,6 @@
 //! Carries out a recovery.
 
+use admin_client::Dialer;
 use clap::Args as ClapArgs;
 use futures_util::future::try_join_all;
 use proto::admin::v1::FoundingPlan;
@@ -10,7 +11,6 @@ use super::prepare::prepare;
 use super::report;
 use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
-use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, ids, tell};

@@ -8,12 +8,11 @@ mod survivors;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use admin_client::{Dialer, leader};
 use clap::{Args as ClapArgs, Subcommand};
 use proto::admin::v1::{FinishRequest, PrepareRequest};
 
-use crate::admin::Endpoints;
-use crate::admin::call::leader;
-use crate::channel::Dialer;
+use crate::connection::Endpoints;
 use crate::failure::Failure;
 use crate::founders::{Founder, stored_plan};
 use crate::output::{Format, Object, Summary, ids, tell};

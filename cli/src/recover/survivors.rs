@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin_client::Dialer;
 use futures_util::future::{join_all, try_join_all};
 use proto::admin::v1::NodeState;
 use recovery::recovery::Assessment;
 
-use crate::channel::Dialer;
 use crate::failure::Failure;
 use crate::founders::Founder;
 use crate::output::{ids, tell};

@@ -13,9 +13,8 @@ use backup::storage::Storage;
 use backup::{At, Catalog, Chain, Choice, Time};
 use clap::Args as ClapArgs;
 
-use crate::admin::Endpoints;
-use crate::args::Connection;
 use crate::backup::place::{self, PlaceArgs, warn_of_unreadable};
+use crate::connection::{Connection, Endpoints};
 use crate::failure::Failure;
 use crate::output::{Format, Summary};
 use crate::values;

@@ -1,5 +1,6 @@
 //! Restores a backup into empty nodes, which found a new cluster with it.
 
+use admin_client::Dialer;
 use backup::storage::Storage;
 use backup::{At, Chain, Choice, Piece, Time};
 use bytes::Bytes;
@@ -13,8 +14,7 @@ use recovery::restore::Source;
 use super::load::load;
 use super::{RestoreArgs, policy, state};
 use crate::admin::bootstrap::peer_address;
-use crate::args::Connection;
-use crate::channel::Dialer;
+use crate::connection::Connection;
 use crate::failure::Failure;
 use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, progress, tell};
@@ -25,7 +25,7 @@ pub(super) async fn restore(
     storage: &Storage,
     connection: &Connection,
 ) -> Result<(Object, String), Failure> {
-    let (dialer, mut nodes) = (Dialer::for_administration(connection)?, Vec::new());
+    let (dialer, mut nodes) = (connection.admin_dialer()?, Vec::new());
     for endpoint in &args.endpoints.list {
         nodes.push(Founder::reach(endpoint, &dialer).await?);
     }

@@ -11,9 +11,8 @@ use kvcluster::{Client, Error, Scan, Test, Write};
 use super::DEADLINE;
 use super::files::{Reader, Row};
 use super::manifest::Manifest;
-use crate::args::Connection;
 use crate::bytes::line;
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, progress};
 

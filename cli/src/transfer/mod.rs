@@ -17,9 +17,7 @@ use kvcluster::{Client, Scan};
 use proto::v1::GetProgressRequest;
 use proto::v1::cluster_client::ClusterClient;
 
-use crate::args::Connection;
-use crate::channel::Dialer;
-use crate::data::connect;
+use crate::connection::{Connection, connect};
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, progress, tell};
 use files::Writer;
@@ -57,7 +55,7 @@ pub async fn export(connection: &Connection, format: Format, folder: &Path) -> R
 
 /// Returns whether the first endpoint to answer has seen keys in the etcd keyspace.
 async fn uses_etcd(connection: &Connection) -> Result<bool, Failure> {
-    let dialer = Dialer::for_clients(connection, connection.timeout)?;
+    let dialer = connection.anonymous_dialer(connection.timeout)?;
     let ask = async |endpoint: &String| {
         let progress =
             ClusterClient::new(dialer.channel(endpoint).ok()?).get_progress(GetProgressRequest {}).await;

@@ -85,9 +85,6 @@ impl Act<'_> {
         let changed = self.under_claim(self.leader()?.change(request)).await?;
         let pb::ChangeResponse { committed, error, .. } = changed;
         tracing::info!(committed, wanted, error, "members changed");
-        if committed == 0 && !error.is_empty() {
-            return Err(AdminError::NotNow { call: "ChangeMembers", message: error }.into());
-        }
         Ok(())
     }
 

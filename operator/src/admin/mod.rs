@@ -1,4 +1,5 @@
-//! Client for the administration of nodes, `kvcluster.admin.v1`, at the address of each pod.
+//! The administrative calls that the operator makes to the node in a pod, and their timeouts. It retries none of them,
+//! because the next pass plans anew.
 
 mod error;
 
@@ -6,13 +7,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin_client::{Dialer, Kind};
 use proto::admin::v1 as pb;
-use proto::admin::v1::admin_client::AdminClient;
-use proto::admin::v1::ranges_client::RangesClient;
-use proto::admin::v1::security_client::SecurityClient;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tonic::transport::{Channel, Endpoint};
 use tonic::{Response, Status};
 
 pub use error::AdminError;
@@ -32,9 +30,7 @@ const LAYOUT_PATIENCE: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub struct Node {
     address: SocketAddr,
-    client: AdminClient<Channel>,
-    ranges: RangesClient<Channel>,
-    security: SecurityClient<Channel>,
+    client: admin_client::Node,
     tls: Option<Arc<tls::Client>>,
 }
 
@@ -46,15 +42,9 @@ impl Node {
     }
 
     fn reach(address: SocketAddr, tls: Option<Arc<tls::Client>>) -> Option<Self> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
-        let channel = tls::channel(endpoint.connect_timeout(STATUS_PATIENCE), tls.as_ref());
-        Some(Self {
-            address,
-            client: AdminClient::new(channel.clone()),
-            ranges: RangesClient::new(channel.clone()),
-            security: SecurityClient::new(channel),
-            tls,
-        })
+        let dialer = Dialer { connect_timeout: Some(STATUS_PATIENCE), ..Dialer::new(CHANGE_PATIENCE, tls) };
+        let client = admin_client::Node::new(&address.to_string(), &dialer).ok()?;
+        Some(Self { address, client, tls: dialer.tls })
     }
 
     /// Whether this is the node in the pod with this IP address.
@@ -68,7 +58,7 @@ impl Node {
     /// # Errors
     /// Fails if the node does not answer in time.
     pub async fn status(mut self) -> Result<pb::NodeStatusResponse, AdminError> {
-        let answer = self.client.node_status(pb::NodeStatusRequest {});
+        let answer = self.client.admin.node_status(pb::NodeStatusRequest {});
         within("NodeStatus", self.address, STATUS_PATIENCE, answer).await
     }
 
@@ -84,7 +74,7 @@ impl Node {
     /// # Errors
     /// Fails if the node does not answer in time.
     pub async fn policy(mut self) -> Result<pb::GetPolicyResponse, AdminError> {
-        let answer = self.security.get_policy(pb::GetPolicyRequest {});
+        let answer = self.client.security.get_policy(pb::GetPolicyRequest {});
         within("GetPolicy", self.address, STATUS_PATIENCE, answer).await
     }
 
@@ -93,7 +83,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_policy(mut self, request: pb::SetPolicyRequest) -> Result<(), AdminError> {
-        let answer = self.security.set_policy(request);
+        let answer = self.client.security.set_policy(request);
         within("SetPolicy", self.address, POLICY_PATIENCE, answer).await.map(drop)
     }
 
@@ -102,7 +92,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn bootstrap(mut self, request: pb::BootstrapRequest) -> Result<(), AdminError> {
-        let answer = self.client.bootstrap(request);
+        let answer = self.client.admin.bootstrap(request);
         within("Bootstrap", self.address, CHANGE_PATIENCE, answer).await.map(drop)
     }
 
@@ -111,7 +101,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn reserve(mut self, request: pb::ReserveMemberRequest) -> Result<u64, AdminError> {
-        let answer = self.client.reserve_member(request);
+        let answer = self.client.admin.reserve_member(request);
         within("ReserveMember", self.address, CHANGE_PATIENCE, answer).await.map(|reserved| reserved.node)
     }
 
@@ -120,20 +110,25 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn add_learner(mut self, request: pb::AddLearnerRequest) -> Result<(), AdminError> {
-        let answer = self.client.add_learner(request);
+        let answer = self.client.admin.add_learner(request);
         within("AddLearner", self.address, CHANGE_PATIENCE, answer).await.map(drop)
     }
 
     /// Carries out changes back to back. The response says how many were committed, and why not all.
     ///
     /// # Errors
-    /// Fails if the node refuses or cannot be reached.
+    /// Fails if the node refuses or cannot be reached, or if it has committed no change.
     pub async fn change(
         mut self,
         request: pb::ChangeMembersRequest,
     ) -> Result<pb::ChangeResponse, AdminError> {
-        let answer = self.client.change_members(request);
-        within("ChangeMembers", self.address, CHANGE_PATIENCE, answer).await
+        let (call, answer) = ("ChangeMembers", self.client.admin.change_members(request));
+        let changed = within(call, self.address, CHANGE_PATIENCE, answer).await?;
+        if changed.committed > 0 || changed.error.is_empty() {
+            return Ok(changed);
+        }
+        let cause = Box::new(admin_client::Error::new(Kind::NotNow, changed.error));
+        Err(AdminError { call, address: self.address, cause })
     }
 
     /// Changes the layout.
@@ -141,7 +136,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_layout(mut self, request: pb::SetLayoutRequest) -> Result<(), AdminError> {
-        let answer = self.ranges.set_layout(request);
+        let answer = self.client.ranges.set_layout(request);
         within("SetLayout", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
     }
 
@@ -150,7 +145,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_regions(mut self, request: pb::SetRegionsRequest) -> Result<(), AdminError> {
-        let answer = self.ranges.set_regions(request);
+        let answer = self.client.ranges.set_regions(request);
         within("SetRegions", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
     }
 
@@ -159,7 +154,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn cancel_drain(mut self, node: u64) -> Result<(), AdminError> {
-        let answer = self.ranges.drain_node(pb::DrainNodeRequest { node, cancel: true });
+        let answer = self.client.ranges.drain_node(pb::DrainNodeRequest { node, cancel: true });
         within("DrainNode", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
     }
 
@@ -168,7 +163,7 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn transfer(mut self, to: u64) -> Result<(), AdminError> {
-        let answer = self.client.transfer_leadership(pb::TransferLeadershipRequest { to });
+        let answer = self.client.admin.transfer_leadership(pb::TransferLeadershipRequest { to });
         within("TransferLeadership", self.address, STATUS_PATIENCE, answer).await.map(drop)
     }
 }
@@ -179,15 +174,14 @@ async fn within<T>(
     patience: Duration,
     answer: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, AdminError> {
-    match timeout(patience, answer).await {
-        Ok(answer) => {
-            answer.map(Response::into_inner).map_err(|status| AdminError::of(call, address, &status))
-        }
+    let cause = match timeout(patience, answer).await {
+        Ok(Ok(response)) => return Ok(response.into_inner()),
+        Ok(Err(status)) => status.into(),
         Err(_) => {
-            let message = format!("no answer in {} s", patience.as_secs());
-            Err(AdminError::Unreachable { call, address, message })
+            admin_client::Error::new(Kind::NoResponse, format!("no response in {} s", patience.as_secs()))
         }
-    }
+    };
+    Err(AdminError { call, address, cause: Box::new(cause) })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use admin_client::{Channel, Dialer};
 use bytes::Bytes;
 use etcd_proto::etcdserverpb::kv_client::KvClient;
 use etcd_proto::etcdserverpb::lease_client::LeaseClient;
@@ -18,11 +19,10 @@ use proto::backup::v1::{EtcdLease, EtcdValue};
 use recovery::etcd::Item;
 use tonic::{Code, Response, Status};
 
-use crate::admin::call::{patiently, refusal};
-use crate::args::Connection;
-use crate::channel::{Channel, Dialer};
-use crate::failure::Failure;
+use crate::connection::Connection;
+use crate::failure::{Failure, read_failure};
 use crate::output::{Format, progress};
+use crate::retry::while_unavailable;
 use crate::transfer::DEADLINE;
 use crate::transfer::files::Writer;
 
@@ -50,7 +50,7 @@ impl Etcd<'_> {
         &self,
         call: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Failure> {
-        patiently(self.patience, async || {
+        while_unavailable(self.patience, async || {
             let at = self.turn.get() % self.channels.len();
             call(self.channels[at].clone()).await.map(Response::into_inner).map_err(|status| {
                 self.turn.set(at + 1);
@@ -98,7 +98,7 @@ fn failure(endpoint: &str, status: Status) -> Failure {
             Failure::Usage(format!("{endpoint} does not serve etcd's API: set --endpoints to its port, usually 2379"))
         }
         Code::Internal => Failure::Unavailable(format!("{endpoint}: {}", status_message(&status))),
-        _ => match refusal(status) {
+        _ => match read_failure(status) {
             Failure::Unavailable(why) => Failure::Unavailable(format!("{endpoint}: {why}")),
             other => other,
         },
@@ -129,7 +129,7 @@ async fn add_leases(
 }
 
 pub async fn export(connection: &Connection, format: Format, folder: &Path) -> Result<ExitCode, Failure> {
-    let (dialer, endpoints) = (Dialer::for_etcd(connection)?, &connection.endpoints[..]);
+    let (dialer, endpoints) = (connection.etcd_dialer()?, &connection.endpoints[..]);
     let channels = |dialer: &Dialer| endpoints.iter().map(|of| dialer.channel(of)).collect::<Result<_, _>>();
     let mut etcd =
         Etcd { endpoints, channels: channels(&dialer)?, turn: Cell::new(0), patience: dialer.timeout };

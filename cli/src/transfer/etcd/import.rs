@@ -4,16 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
+use admin_client::leader;
 use proto::admin::v1::ImportEtcdRequest;
 use proto::admin::v1::import_etcd_request::{Begin, Empty, Step};
 use proto::backup::v1::{Row, Rows};
 use recovery::etcd::Item;
 
-use crate::admin::call::leader;
-use crate::args::Connection;
 use crate::backup::etcd::Keyspace;
 use crate::bytes::quoted;
-use crate::channel::Dialer;
+use crate::connection::Connection;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, progress};
 use crate::transfer::DEADLINE;
@@ -43,8 +42,9 @@ impl Import<'_> {
         let taken = self
             .keyspace
             .0
-            .insist(&mut self.leader, async |mut node| node.import_etcd(request.clone()).await);
-        Ok(taken.await?.revision)
+            .change(&mut self.leader, async |mut node| node.import_etcd(request.clone()).await);
+        // The caller gives its own advice after any failure.
+        Ok(taken.await.map_err(|error| admin_client::Error { outcome_unknown: false, ..error })?.revision)
     }
 
     async fn fill(&mut self, folder: &Path, manifest: &Manifest) -> Result<i64, Failure> {
@@ -123,7 +123,7 @@ pub async fn import(
         )));
     }
     manifest.verify(folder)?;
-    let (begin, dialer) = (survey(folder, &manifest)?, Dialer::for_administration(connection)?);
+    let (begin, dialer) = (survey(folder, &manifest)?, connection.admin_dialer()?);
     // Fails early if the cluster cannot be reached, because later calls wait for long.
     leader(endpoints, &dialer).await?;
     let patient = dialer.with_timeout(connection.timeout.max(DEADLINE));
@@ -144,7 +144,7 @@ pub async fn abandon(
     endpoints: &[String],
     format: Format,
 ) -> Result<ExitCode, Failure> {
-    let dialer = Dialer::for_administration(connection)?;
+    let dialer = connection.admin_dialer()?;
     let mut import = Import { keyspace: Keyspace::at(endpoints, &dialer), leader: None, id: 0 };
     let revision = import.take(Step::Abandon(Empty {})).await?;
     print(format, Object::default().with("revision", revision), || {

@@ -1,5 +1,7 @@
 //! Commands that read and write keys.
 
+pub mod args;
+
 use std::collections::VecDeque;
 use std::io::Read;
 use std::path::Path;
@@ -11,24 +13,11 @@ use kvcluster::{
     VersionedValue, Write,
 };
 
-use crate::args::{Cas, Connection, DelRange, Freshness, Get, Put, Scan, Span};
+use self::args::{Cas, DelRange, Freshness, Get, Put, Scan, Span};
 use crate::bytes::{line, parse};
+use crate::connection::{Connection, connect};
 use crate::failure::{Failure, NO};
 use crate::output::{Format, Object, print, raw, tell};
-
-pub async fn connect(connection: &Connection) -> Result<Client, Failure> {
-    let mut builder = Client::builder(connection.endpoints.clone()).deadline(connection.timeout);
-    if let Some(tls) = connection.tls.settings()? {
-        builder = builder.tls(tls);
-    }
-    if let Some(file) = &connection.tls.token_file {
-        builder = builder.token_file(file);
-    }
-    if let Some(file) = &connection.socket {
-        builder = builder.socket(file);
-    }
-    Ok(builder.connect().await?)
-}
 
 fn fresh(client: &Client, freshness: &Freshness) -> Client {
     match (freshness.at, freshness.stale) {
