@@ -6,14 +6,15 @@ use std::os::fd::AsRawFd;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getpgrp, getpid, set_child_subreaper};
 use tokio::process::{Child, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::Lock;
 use super::guard::{self, Message};
-use super::processes::{descendants, send};
+use super::processes::{descendants, kill_all};
 use crate::failure::Failure;
 
 /// Reports a misspelt program now, and not after a long wait for the lock.
@@ -42,12 +43,16 @@ pub struct Running {
     _reader: PipeReader,
     /// The descendants that this process had before, as after `exec` in a shell.
     inherited: Vec<Pid>,
+    /// The time between SIGTERM and SIGKILL.
+    grace: Duration,
 }
 
 impl Running {
     /// Starts the guard, which starts the command once it is told that the lock is held.
     pub fn start(args: &Lock, variables: [(&str, String); 2]) -> io::Result<Self> {
         let (reader, messages) = io::pipe()?;
+        // A guard that is paused lets the pipe fill up, which must not block this process.
+        rustix::io::ioctl_fionbio(&messages, true)?;
         let inherited = descendants().iter().map(|process| process.id).collect();
         // If the guard is killed, its processes then pass to this one.
         set_child_subreaper(Some(getpid()))?;
@@ -64,7 +69,7 @@ impl Running {
             // Whatever kills or pauses the group of `kvctl` must not reach the guard.
             .process_group(0)
             .spawn()?;
-        Ok(Self { guard, messages: Some(messages), _reader: reader, inherited })
+        Ok(Self { guard, messages: Some(messages), _reader: reader, inherited, grace })
     }
 
     /// Lets the command run for as long as the lock is sure to be held.
@@ -88,24 +93,22 @@ impl Running {
         let status =
             self.guard.wait().await.map_err(|error| Failure::local("waiting for the command", error))?;
         let Some(signal) = status.signal() else { return Ok(exit_code(status.code().unwrap_or(1))) };
-        let killed = async {
-            loop {
-                let mut orphans = descendants();
-                orphans.retain(|process| !process.is_zombie && !self.inherited.contains(&process.id));
-                if orphans.is_empty() {
-                    return;
-                }
-                send(Signal::KILL, &orphans, getpgrp());
-                sleep(guard::AGAIN).await;
-            }
+        let orphans = || {
+            let mut orphans = descendants();
+            orphans.retain(|process| !process.is_zombie && !self.inherited.contains(&process.id));
+            Some(orphans).filter(|orphans| !orphans.is_empty())
         };
-        timeout(guard::LINGERING, killed).await.ok();
+        kill_all(getpgrp(), orphans).await;
         Ok(killed_by(signal))
     }
 
     /// Asks the command and its children to end, and kills those that do not.
     pub async fn stop(mut self) -> Result<(), Failure> {
         self.messages = None;
+        if timeout(self.grace, self.guard.wait()).await.is_err() {
+            // The guard may be paused. Once it is gone, its processes pass to this one, which kills them.
+            self.guard.start_kill().map_err(|error| Failure::local("stopping the command", error))?;
+        }
         self.ended().await.map(drop)
     }
 }

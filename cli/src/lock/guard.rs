@@ -19,17 +19,13 @@ use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{sleep, timeout};
 
 use super::command::{exit_code, killed_by};
-use super::processes::{descendants, send};
+use super::processes::{descendants, ids, kill_all, send};
 use crate::failure::{Failure, UNKNOWN};
 use crate::output::tell;
 use crate::signals::Signals;
 
 /// The name under which `kvctl` runs as the guard. It differs, so that `pkill kvctl` leaves the guard to do its work.
 pub const NAME: &str = "kv-lock-guard";
-/// The pause between two rounds of SIGKILL.
-pub const AGAIN: Duration = Duration::from_millis(10);
-/// How long to go on with them.
-pub const LINGERING: Duration = Duration::from_secs(5);
 
 #[derive(Parser, Debug)]
 pub struct Arguments {
@@ -89,10 +85,6 @@ pub async fn run(arguments: Arguments) -> Result<ExitCode, Failure> {
 /// Returns the next message, or `None` once `kvctl` has ended or closed the pipe.
 async fn next(messages: &mut Lines<BufReader<pipe::Receiver>>) -> Option<Message> {
     serde_json::from_str(&messages.next_line().await.ok()??).ok()
-}
-
-fn descendant_ids() -> String {
-    Vec::from_iter(descendants().iter().take(10).map(|process| process.id.to_string())).join(", ")
 }
 
 /// Prints a message on another thread, because the guard must not wait for whoever reads it.
@@ -158,7 +150,7 @@ impl Family {
 
     fn tell_of_children(&mut self) {
         self.has_told = true;
-        let ids = descendant_ids();
+        let ids = ids(&descendants());
         tell_later(format!(
             "the command has ended, but the lock is held until the processes that it has started do too: {ids}"
         ));
@@ -181,17 +173,6 @@ impl Family {
             }
         };
         timeout(grace, asked).await.ok();
-        let killed = async {
-            while self.reap() {
-                send(Signal::KILL, &descendants(), self.shared_group);
-                sleep(AGAIN).await;
-            }
-        };
-        if timeout(LINGERING, killed).await.is_err() {
-            let ids = descendant_ids();
-            tell(format!(
-                "these processes cannot be killed, as under sudo, and run on without the lock: {ids}"
-            ));
-        }
+        kill_all(self.shared_group, || self.reap().then(descendants)).await;
     }
 }

@@ -34,6 +34,9 @@ command cannot be run.
 Example:
   kvctl lock locks/backup --wait 1m -- sh -c 'echo \"my token is $KVCTL_LOCK_TOKEN\"'";
 
+/// The shortest interval at which the guard is told how long the lock is held.
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(10);
+
 const KEY_VARIABLE: &str = "KVCTL_LOCK_KEY";
 const TOKEN_VARIABLE: &str = "KVCTL_LOCK_TOKEN";
 
@@ -140,7 +143,7 @@ async fn supervise(
             code = running.ended() => return code,
             signal = signals.next() => running.forward(signal),
             // Ever sooner, so that the guard also learns of a renewal at the last moment.
-            () = sleep((lock.remaining() / 2).max(guard::AGAIN)) => {}
+            () = sleep((lock.remaining() / 2).max(SHORTEST_INTERVAL)) => {}
         }
     }
     running.stop().await?;

@@ -2,8 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getpid, kill_process, kill_process_group};
+use tokio::time::{sleep, timeout};
+
+use crate::output::tell;
+
+/// The pause between two rounds of SIGKILL.
+const KILL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long to keep sending SIGKILL.
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A process that has not been waited for.
 #[derive(Clone, Copy, Debug)]
@@ -52,4 +61,28 @@ pub fn send(signal: Signal, processes: &[Process], shared_group: Pid) {
             kill_process_group(process.group, signal).ok();
         }
     }
+}
+
+/// Sends SIGKILL to the processes that `left` returns until it returns `None`, because they may fork meanwhile. Gives up
+/// with a warning if some cannot be killed.
+pub async fn kill_all(shared_group: Pid, mut left: impl FnMut() -> Option<Vec<Process>>) {
+    let killed = async {
+        while let Some(processes) = left() {
+            send(Signal::KILL, &processes, shared_group);
+            sleep(KILL_INTERVAL).await;
+        }
+    };
+    if timeout(KILL_TIMEOUT, killed).await.is_err()
+        && let Some(survivors) = left()
+    {
+        tell(format!(
+            "these processes cannot be killed, as under sudo, and run on without the lock: {}",
+            ids(&survivors)
+        ));
+    }
+}
+
+/// Lists the ids of the first ten processes.
+pub fn ids(processes: &[Process]) -> String {
+    Vec::from_iter(processes.iter().take(10).map(|process| process.id.to_string())).join(", ")
 }

@@ -1,6 +1,6 @@
 //! Keys with a TTL, and `kvctl lock`.
 
-use testing::{Cluster, Options, Signal, signal};
+use testing::{Cluster, Options, Signal, signal, wait_until};
 
 use crate::{begin, end, kvctl, next_line};
 
@@ -83,6 +83,18 @@ async fn a_command_and_its_children_are_killed_if_the_lock_is_lost() {
     let stopped = end(holder);
     assert_eq!((stopped.code, stopped.text()), (4, ""), "{stopped:?}");
     assert_eq!(kvctl(&cluster.nodes, &["get", "l"]).success(), "taken over");
+}
+
+#[tokio::test]
+async fn a_command_is_killed_if_the_lock_is_lost_while_its_guard_is_paused() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let script = "echo $PPID; sleep 20; echo survived";
+    let mut holder = begin(&cluster.nodes, &["lock", "l", "--ttl", "3s", "--", "sh", "-c", script]);
+    signal(next_line(&mut holder.stdout).parse().unwrap(), Signal::STOP);
+    kvctl(&cluster.nodes, &["put", "l", "taken over"]).success();
+    wait_until("kvctl has ended", async || holder.try_wait().unwrap()).await;
+    let stopped = end(holder);
+    assert_eq!((stopped.code, stopped.text()), (4, ""), "{stopped:?}");
 }
 
 #[tokio::test]
