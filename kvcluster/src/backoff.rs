@@ -36,6 +36,24 @@ impl Backoff {
     }
 }
 
+/// The failed attempts of a call. An election takes many quick attempts, which are counted apart so that they do not
+/// lengthen the first pause of a busy new leader.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Failures {
+    in_election: u32,
+    other: u32,
+}
+
+impl Failures {
+    /// Counts a failure, and returns the backoff and the number of failures that determine the next pause. `election`
+    /// is present during an election.
+    pub(crate) fn count(&mut self, usual: Backoff, election: Option<Backoff>) -> (Backoff, u32) {
+        let count = if election.is_some() { &mut self.in_election } else { &mut self.other };
+        *count = count.saturating_add(1);
+        (election.unwrap_or(usual), *count)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -46,6 +64,17 @@ mod tests {
         let bounds = [1, 2, 3, 7, 8, 1_000].map(|failures| backoff.bound(failures).as_millis());
         assert_eq!(bounds, [10, 20, 40, 640, 1_000, 1_000]);
         assert!((0..1_000).all(|_| backoff.pause(3) <= backoff.bound(3)));
+    }
+
+    #[test]
+    fn an_election_does_not_lengthen_the_pauses_after_it() {
+        let usual = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
+        let election = Backoff { max: Duration::from_millis(50), ..usual };
+        let mut failures = Failures::default();
+        for count in 1..=8 {
+            assert_eq!(failures.count(usual, Some(election)), (election, count));
+        }
+        assert_eq!(failures.count(usual, None), (usual, 1));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
-use crate::backoff::Backoff;
+use crate::backoff::{Backoff, Failures};
 use crate::budget::Budget;
 use crate::error::Error;
 use crate::lane::{Lane, Lanes};
@@ -217,9 +217,7 @@ struct Attempts {
     settle_from: Instant,
     /// The timeout of the next attempt. It doubles after each timeout, because the answer may just take longer.
     timeout: Duration,
-    failures: u32,
-    /// Those of the failures that were followed by the short pause of an election.
-    election_failures: u32,
+    failures: Failures,
     /// When an attempt first found no leader.
     leaderless_since: Option<Instant>,
     /// The node where the last attempt failed.
@@ -250,8 +248,7 @@ impl Attempts {
             deadline,
             settle_from: deadline - settling,
             timeout,
-            failures: 0,
-            election_failures: 0,
+            failures: Failures::default(),
             leaderless_since: None,
             avoid: None,
             reason: None,
@@ -278,7 +275,7 @@ impl Attempts {
             let error = self.reason.take().unwrap_or(Error::DeadlineExceeded);
             return Err(self.trial.in_doubt(error));
         }
-        if self.failures > 0 {
+        if self.failures != Failures::default() {
             self.lane = core.router.lane(Place::of(&request), now);
         }
         let link = core.router.route_in(self.lane, self.to, self.avoid.as_ref(), now);
@@ -310,7 +307,6 @@ impl Attempts {
             Step::NewSession => return Ok(Next::NewSession),
             Step::Again(again) => again,
         };
-        self.failures += 1;
         // A busy node is still the right one to ask.
         self.avoid = (!overloaded).then_some(link);
         if !overloaded {
@@ -321,14 +317,8 @@ impl Attempts {
         let left = self.end().saturating_duration_since(now);
         let is_electing =
             is_leaderless && now < *self.leaderless_since.get_or_insert(now) + core.attempt_timeout();
-        // An election takes many quick attempts. They must not lengthen the first pause of a busy new leader.
-        let (backoff, failures) = match core.election_backoff.filter(|_| is_electing) {
-            Some(backoff) => {
-                self.election_failures += 1;
-                (backoff, self.election_failures)
-            }
-            None => (core.backoff, self.failures - self.election_failures),
-        };
+        let (backoff, failures) =
+            self.failures.count(core.backoff, core.election_backoff.filter(|_| is_electing));
         let pause = backoff.pause_within(failures, left).map(|pause| pause.max(again.after));
         let Some(pause) = pause.filter(|pause| *pause < left) else {
             return Err(again.error);

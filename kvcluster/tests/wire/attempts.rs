@@ -1,5 +1,5 @@
-use std::sync::{Arc, Mutex, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::Mutex;
+use std::time::Duration;
 
 use kvcluster::Error;
 use proto::v1::batch_item::Request as Item;
@@ -47,24 +47,6 @@ async fn refused_writes_are_not_marked_as_retries() {
     client.put("k", "v").await.unwrap();
     let sent = node.seen(|seen| numbers(&seen.attempts()));
     assert_eq!(sent, [(1, 1, 1, false); 3]);
-}
-
-#[tokio::test]
-async fn an_election_does_not_lengthen_the_pauses_after_it() {
-    let elected = Arc::new(OnceLock::new());
-    let seen = Arc::clone(&elected);
-    let node = Node::start(move |before, _| match before {
-        ..8 => error(Kind::NoLeader(NoLeader {})),
-        8..11 => {
-            seen.get_or_init(Instant::now);
-            error(Kind::Busy(Busy { retry_after_millis: 1 }))
-        }
-        _ => done(),
-    })
-    .await;
-    node.builder().connect().await.unwrap().put("k", "v").await.unwrap();
-    // The three pauses add up to at most 70 ms. After eight other failures, each could take a second.
-    assert!(elected.get().unwrap().elapsed() < Duration::from_millis(600));
 }
 
 #[tokio::test]
@@ -275,12 +257,10 @@ async fn silent_leader_is_reached_through_other_nodes() {
     let [leader, other] = silent.each_ref().map(|listener| listener.local_addr().unwrap());
     endpoint.says(1, 2, &[(1, endpoint.address), (2, leader), (3, other)]);
     let client = endpoint.builder().connect().await.unwrap();
-    let began = Instant::now();
-    for _ in 0..20 {
+    // Only the first write has to wait for a timeout. If each one did, this would take longer than a test may run.
+    for _ in 0..1_000 {
         client.put("k", "v").await.unwrap();
     }
-    // Only the first attempt has to wait for a timeout.
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
     assert!(endpoint.seen(|seen| seen.attempts().iter().all(|attempt| !attempt.retry)));
 }
 

@@ -1,5 +1,5 @@
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use kvcluster::{Error, Test, Write};
@@ -43,19 +43,30 @@ async fn a_late_answer_to_the_put_is_only_trusted_after_a_renewal() {
 
 #[tokio::test]
 async fn a_late_answer_to_a_keep_alive_counts_from_its_request() {
-    let node = Node::start(|before, _| match before {
-        0 => Act::Answer(Answer::Write(written(None))),
-        1 => Act::Late(TTL / 3, alive(true)),
-        _ => Act::Silence,
-    })
-    .await;
-    let client = node.builder().attempt_timeout(TTL).connect().await.unwrap();
-    let began = Instant::now();
-    let lock = client.lock("lock", "", TTL).await.unwrap();
+    let (ttl, arrived) = (2 * TTL, Arc::new(OnceLock::new()));
+    let script = {
+        let arrived = Arc::clone(&arrived);
+        move |before, _: &Item| match before {
+            0 => Act::Answer(Answer::Write(written(None))),
+            1 => {
+                arrived.get_or_init(Instant::now);
+                Act::Late(ttl / 6, alive(true))
+            }
+            _ => Act::Silence,
+        }
+    };
+    let node = Node::start(script).await;
+    let client = node.builder().attempt_timeout(ttl).connect().await.unwrap();
+    let lock = client.lock("lock", "", ttl).await.unwrap();
+    // The clock is read first, so a delay of this test can only make the result earlier.
+    let held_until = || Instant::now() + lock.remaining();
+    let at_first = lock.remaining();
+    let at_first = Instant::now() + at_first;
+    let renewed =
+        wait_until("the lock is renewed", async || Some(held_until()).filter(|end| *end > at_first)).await;
+    // A lock is relied on for less than nine tenths of its TTL.
+    assert!(renewed <= *arrived.get().unwrap() + ttl * 9 / 10);
     lock.lost().await;
-    // The keep-alive was sent after a third of the TTL. Counted from its answer, the lock would last for 3.1 s.
-    let lasted = began.elapsed();
-    assert!(TTL < lasted && lasted < TTL * 3 / 2, "{lasted:?}");
     assert!(!lock.is_held());
 }
 
