@@ -90,11 +90,11 @@ pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> 
 }
 
 impl RestoreArgs {
-    async fn catalog(&self, storage: &Storage) -> Result<Catalog, Failure> {
-        let mut catalog = storage.catalog(None).await?;
+    /// Removes the backups that `--without` names.
+    fn leave_out(&self, mut catalog: Catalog) -> Catalog {
         catalog.layers.retain(|layer| !self.without.contains(&layer.id));
         catalog.unreadable.retain(|of| !self.without.contains(&of.folder.layer));
-        Ok(catalog)
+        catalog
     }
 
     /// Returns the layers for the state that is asked for. `begun` is the one that an interrupted restore has chosen,

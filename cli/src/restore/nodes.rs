@@ -39,7 +39,8 @@ pub(super) async fn restore(
     if begun.is_none() {
         check_empty(&nodes)?;
     }
-    let mut catalog = args.catalog(storage).await?;
+    let whole_catalog = storage.catalog(None).await?;
+    let mut catalog = args.leave_out(whole_catalog.clone());
     let another = || {
         let advice = "repeat that command, or undo it with `kvctl recover cancel`";
         Failure::Refused(format!("these nodes are restoring another state, or with other options: {advice}"))
@@ -53,7 +54,7 @@ pub(super) async fn restore(
         stored.as_ref().map_or_else(|| check_empty(&nodes), |_| Ok(()))?;
         return Err(another());
     }
-    let policy = args.policy.choose(storage, &catalog, &chain, &nodes).await?;
+    let policy = args.policy.choose(storage, &whole_catalog, &chain, &nodes).await?;
     let mut founders = match stored {
         Some(plan) => {
             let ids = values::node_ids(&args.nodes)?;

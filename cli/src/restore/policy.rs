@@ -2,7 +2,7 @@
 
 use access::stage;
 use backup::storage::Storage;
-use backup::{Catalog, Chain};
+use backup::{Catalog, Chain, Unreadable};
 use bytes::Bytes;
 use clap::Args as ClapArgs;
 use prost::Message;
@@ -10,6 +10,7 @@ use proto::admin::v1::{AccessMode, FoundingPlan, MemberTls, Policy, StoredPolicy
 
 use crate::failure::Failure;
 use crate::founders::Founder;
+use crate::output::tell;
 
 #[derive(ClapArgs, Debug)]
 pub struct PolicyArgs {
@@ -22,7 +23,8 @@ pub struct PolicyArgs {
 }
 
 impl PolicyArgs {
-    /// Returns the policy for the state of a chain, or `None` for that of a new cluster.
+    /// Returns the policy for the state of a chain, or `None` for that of a new cluster. The catalog must also have the
+    /// backups that the user has left out.
     pub async fn choose(
         &self,
         storage: &Storage,
@@ -35,14 +37,21 @@ impl PolicyArgs {
         }
         // Data from before a cluster was closed is as secret as the rest.
         let layers = catalog.layers.iter().filter(|layer| layer.cluster_id == chain.base.cluster_id);
-        let latest = match layers.max_by_key(|layer| layer.timestamp) {
+        let newest = layers.max_by_key(|layer| layer.timestamp);
+        let latest = match newest {
             Some(layer) if layer.timestamp > chain.last().timestamp => {
                 storage.manifest_of(layer).await?.policy
             }
             _ => None,
         };
         let then = chain.last().policy.clone();
-        let policies = Vec::from_iter(then.clone().into_iter().chain(latest));
+        let mut policies = Vec::from_iter(then.clone().into_iter().chain(latest));
+        let is_strictest = |of: &Policy| of.tls() == TlsMode::Required && of.access() == AccessMode::Enforced;
+        if let Some(unreadable) = newest.and_then(|newest| catalog.unreadable_after(newest))
+            && !policies.iter().any(is_strictest)
+        {
+            policies.push(assumed_for(unreadable, nodes)?);
+        }
         // Grants and token issuers may have been revoked since, and they can appoint administrators.
         let base = then.filter(|_| self.with_policy);
         let is_needed = base.is_some() || policies.iter().any(stage::is_closed);
@@ -55,10 +64,30 @@ impl PolicyArgs {
             let advice = "the policy of the backup was not restored: set one with `kvctl access apply`";
             return chain.last().policy.as_ref().map(|_| advice);
         }
-        (!self.with_policy).then_some(
-            "the cluster is closed, as its source was, but has no grants: add them with `kvctl access apply`",
-        )
+        (!self.with_policy)
+            .then_some("the cluster is closed, and has no grants: add them with `kvctl access apply`")
     }
+}
+
+/// Returns the policy to assume for a backup that cannot be read, and that may be the newest.
+fn assumed_for(Unreadable { why, .. }: &Unreadable, nodes: &[Founder]) -> Result<Policy, Failure> {
+    let doubt = format!("{why}. That backup may show that the cluster was closed");
+    if let Some(node) = uncertified(nodes) {
+        return Err(Failure::Refused(format!("{doubt}, but {}", lacks_certificate(node))));
+    }
+    tell(format!("warning: {doubt}, so the cluster comes back closed. If it was open, restore with --open"));
+    Ok(Policy { tls: TlsMode::Required.into(), access: AccessMode::Enforced.into(), ..Policy::default() })
+}
+
+fn uncertified(nodes: &[Founder]) -> Option<&Founder> {
+    nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0))
+}
+
+fn lacks_certificate(Founder { endpoint, .. }: &Founder) -> String {
+    format!(
+        "{endpoint} has no member certificate: start the nodes with --tls-dir, or add --open to let everybody read and \
+         change the data"
+    )
 }
 
 /// Gives a policy the strictest modes of some others and of the nodes, whose own modes it is going to replace.
@@ -95,15 +124,12 @@ pub fn stored(policy: Option<Policy>, nodes: &[Founder]) -> Result<Bytes, Failur
     let Some(policy) = policy else { return Ok(Bytes::new()) };
     access::check_policy(&policy)
         .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;
-    let uncertified =
-        nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0));
-    let member_tls = match uncertified {
+    let member_tls = match uncertified(nodes) {
         None => stage::wanted(&policy),
         Some(node) if stage::is_closed(&policy) => {
             return Err(Failure::Refused(format!(
-                "the backup is of a closed cluster, but {} has no member certificate: start the nodes with \
-                 --tls-dir, or add --open to let everybody read and change the data",
-                node.endpoint
+                "the backup is of a closed cluster, but {}",
+                lacks_certificate(node)
             )));
         }
         Some(_) => MemberTls::Unused,

@@ -57,7 +57,7 @@ pub(super) async fn restore(
     let (start, end) = Scan::prefix(parse(prefix, format.hex)?).bounds();
     let (keys, target) = (KeySpan { start, end }, Running(connect(connection).await?));
     let import = Import::open(&target, keys.clone(), new_prefix.clone()).await?;
-    let mut catalog = args.catalog(storage).await?;
+    let mut catalog = args.leave_out(storage.catalog(None).await?);
     let chain = args.chain(storage, &mut catalog, import.resumes()).await?;
     let pieces = import.pieces(&chain)?;
     storage.check_files(&pieces).await?;

@@ -199,7 +199,8 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     let policy = "{access: enforced, tls: required, grants: [{name: all, subjects: [anonymous], prefixes: [''], verbs: [read]}]}";
     kvctl_with(&cluster.nodes, &[&flags[..], &["access", "apply", "-"]].concat(), policy.as_bytes())
         .success();
-    run(&cluster, &["backup", place]).success();
+    let while_closed =
+        run(&cluster, &["backup", place, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
 
     let reads = |of: &Cluster, flags: &[&str]| {
         kvctl(&of.nodes, &[flags, &["get", "k", "--timeout", "2s"]].concat()).code == 0
@@ -209,6 +210,7 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
         (&[][..], [false, false]),
         (&["--layer", &while_open], [false, false]),
         (&["--layer", &while_open, "--with-policy"], [false, false]),
+        (&["--without", &while_closed], [false, false]),
         (&["--with-policy"], [false, true]),
         (&["--open"], [true, true]),
     ] {
@@ -225,6 +227,19 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
         opened.code == 0 && opened.errors.contains("the policy of the backup was not restored"),
         "{opened:?}"
     );
+
+    // Now nothing that can be read shows that the cluster was closed.
+    fs::write(&files(place, &[&while_closed, "manifest"])[0], "damaged").unwrap();
+    let uncertified = Cluster::empty(1, Options::default()).await;
+    for choice in [["--layer", &while_open], ["--without", &while_closed]] {
+        let restore = [&["restore", place], &choice[..]].concat();
+        let restored = Cluster::empty(1, options()).await;
+        let printed = run(&restored, &restore);
+        assert_eq!(run(&restored, &["get", "k"]).success(), "v");
+        assert_eq!([reads(&restored, &[]), reads(&restored, &flags[..2])], [false, false], "{choice:?}");
+        assert!(printed.errors.contains("may show that the cluster was closed"), "{printed:?}");
+        kvctl(&uncertified.nodes, &restore).fails(6, "--open");
+    }
 }
 
 /// These were written when format 1 was new. They must never be replaced.

@@ -8,6 +8,9 @@ use crate::parts::Points;
 use crate::storage::{Flaw, Folder, Storage};
 use crate::{Chain, Error, Layer};
 
+/// How far the clock of the storage may be behind the clocks of the cluster, in milliseconds.
+const STORAGE_CLOCK_SKEW: u64 = 3_600_000;
+
 /// What a place holds.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
@@ -117,6 +120,19 @@ impl Catalog {
             branch.bases.extend(point.map(|steps_before| Base { layer, steps_before: *steps_before }));
         }
         branch
+    }
+
+    /// Returns a backup of the same cluster whose manifest cannot be used, and which may be newer than `layer`.
+    #[must_use]
+    pub fn unreadable_after(&self, layer: &Layer) -> Option<&Unreadable> {
+        let is_older = |of: &Unreadable| match &of.plain {
+            Some(plain) => plain.timestamp <= layer.timestamp,
+            None => {
+                self.layers.iter().any(|child| child.parent == of.folder.layer)
+                    || of.modified > 0 && of.modified.saturating_add(STORAGE_CLOCK_SKEW) < layer.wall_millis
+            }
+        };
+        self.unreadable.iter().find(|of| of.folder.cluster_id == layer.cluster_id && !is_older(of))
     }
 
     /// Returns the plain layers that were found while keys were given. They are never restored.
