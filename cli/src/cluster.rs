@@ -13,20 +13,20 @@ use tokio::time::sleep;
 
 use crate::connection::{Connection, connect};
 use crate::failure::Failure;
-use crate::output::{Format, Object, copied, print, table, tell};
+use crate::output::{Format, Object, copied, print, table};
 use crate::tolerance::{self, JUDGING, counted};
 use crate::{regions, rules};
 
-/// How long to wait for the answer of a member.
+/// How long to wait for the response of a member.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// New writes reach all members within a few heartbeats. A member that has them after this time is not behind.
 const REPLICATION_DELAY: Duration = Duration::from_millis(300);
 
-/// The answer of a member, or why there is none.
-type Answer = Result<(GetClusterResponse, GetProgressResponse), NoAnswer>;
+/// The response of a member, or why there is none.
+type Response = Result<(GetClusterResponse, GetProgressResponse), NoResponse>;
 
 #[derive(Debug, thiserror::Error)]
-enum NoAnswer {
+enum NoResponse {
     #[error("{0}")]
     Unreachable(String),
     /// Another node has the address of the member.
@@ -57,38 +57,40 @@ pub async fn status(connection: &Connection, admin: &[String], format: Format) -
     let mut rows = vec![["NODE", "ROLE", "STATE", "TERM", "BEHIND", "ADDRESS"].map(str::to_owned).to_vec()];
     let dialer = connection.anonymous_dialer(TIMEOUT)?;
     // Members in other regions take several round trips each.
-    let answers = join_all(cluster.members.iter().map(|member| ask(&cluster, member, &dialer)));
-    let (answers, details) = join(answers, details(connection, admin, &cluster.cluster_id)).await;
-    let (mut answers, details) =
-        (Vec::from_iter(cluster.members.iter().zip(answers)), details.unwrap_or_default());
+    let responses = join_all(cluster.members.iter().map(|member| ask(&cluster, member, &dialer)));
+    let (responses, details) = join(responses, details(connection, admin, &cluster.cluster_id)).await;
+    let (mut responses, details) =
+        (Vec::from_iter(cluster.members.iter().zip(responses)), details.unwrap_or_default());
     let begun = Instant::now();
-    for (member, answer) in &mut answers {
-        while answer.as_ref().is_ok_and(|(_, of)| of.tolerance_pending) && begun.elapsed() < JUDGING {
+    for (member, response) in &mut responses {
+        while response.as_ref().is_ok_and(|(_, of)| of.tolerance_pending) && begun.elapsed() < JUDGING {
             sleep(PAUSE).await;
-            *answer = ask(&cluster, member, &dialer).await;
+            *response = ask(&cluster, member, &dialer).await;
         }
     }
     let newest =
-        answers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.0.applied_timestamp)).max();
-    let is_behind = |answer: &Answer| {
-        answer.as_ref().is_ok_and(|(of, progress)| {
+        responses.iter().filter_map(|(_, response)| Some(response.as_ref().ok()?.0.applied_timestamp)).max();
+    let is_behind = |response: &Response| {
+        response.as_ref().is_ok_and(|(of, progress)| {
             Some(of.applied_timestamp) < newest
                 || progress.ranges_behind > 0
                 || progress.leaderless_ranges > 0
         })
     };
-    if answers.iter().any(|(_, answer)| is_behind(answer)) {
+    if responses.iter().any(|(_, response)| is_behind(response)) {
         sleep(REPLICATION_DELAY).await;
-        let behind = answers.iter_mut().filter(|(_, answer)| is_behind(answer));
-        join_all(behind.map(async |(member, answer)| *answer = ask(&cluster, member, &dialer).await)).await;
+        let behind = responses.iter_mut().filter(|(_, response)| is_behind(response));
+        join_all(behind.map(async |(member, response)| *response = ask(&cluster, member, &dialer).await))
+            .await;
     }
-    let leader =
-        answers.iter().any(|(member, answer)| answer.as_ref().is_ok_and(|(of, _)| of.leader == member.node));
-    let answered: Vec<_> = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).collect();
-    let (ranges, leaderless) = count_ranges(&answered);
+    let leader = responses
+        .iter()
+        .any(|(member, response)| response.as_ref().is_ok_and(|(of, _)| of.leader == member.node));
+    let responded: Vec<_> = responses.iter().filter_map(|(_, response)| response.as_ref().ok()).collect();
+    let (ranges, leaderless) = count_ranges(&responded);
     let mut healthy = leader && leaderless == 0;
     // A leader that has been cut off may not know yet that it has a successor.
-    let leading = answered.iter().filter(|(of, _)| of.leader == of.node).max_by_key(|(of, _)| of.term);
+    let leading = responded.iter().filter(|(of, _)| of.leader == of.node).max_by_key(|(of, _)| of.term);
     let leading = leading.map(|(_, progress)| progress);
     if !format.json {
         let id = if cluster.cluster_id.is_empty() {
@@ -100,35 +102,35 @@ pub async fn status(connection: &Connection, admin: &[String], format: Format) -
         head.extend(rules::summary(&details, format.hex).map(|rules| format!("rules    {rules}")));
         print(format, Object::default(), || head.join("\n"))?;
     }
-    for (member, answer) in &answers {
-        let (state, term, behind) = match answer {
-            Ok((answer, progress)) => {
+    for (member, response) in &responses {
+        let (state, term, behind) = match response {
+            Ok((response, progress)) => {
                 let (state, behind) = match copied(progress.snapshot_bytes, progress.snapshot_expected_bytes)
                 {
                     // The copy is about to replace what the member has applied.
-                    Some(copied) if answer.leader != 0 => (copied, String::new()),
-                    _ => (state(member, answer).to_owned(), behind(newest, answer, progress)),
+                    Some(copied) if response.leader != 0 => (copied, String::new()),
+                    _ => (state(member, response).to_owned(), behind(newest, response, progress)),
                 };
-                (state, answer.term.to_string(), behind)
+                (state, response.term.to_string(), behind)
             }
-            Err(NoAnswer::Unreachable(_)) => ("unreachable".to_owned(), String::new(), String::new()),
-            Err(NoAnswer::Stranger(who)) => (who.clone(), String::new(), String::new()),
+            Err(NoResponse::Unreachable(_)) => ("unreachable".to_owned(), String::new(), String::new()),
+            Err(NoResponse::Stranger(who)) => (who.clone(), String::new(), String::new()),
         };
-        healthy &= answer.as_ref().is_ok_and(|(answer, _)| answer.leader != 0);
+        healthy &= response.as_ref().is_ok_and(|(response, _)| response.leader != 0);
         if format.json {
             let object = object(member)
-                .with("answers", answer.is_ok())
+                .with("answers", response.is_ok())
                 .with("region", regions::of(&details, member.node))
                 .with("rules", (member.node == details.node).then(|| rules::objects(&details, format)));
-            let object = match answer {
-                Ok((answer, progress)) => object
-                    .with("leader", answer.leader)
-                    .with("term", answer.term)
+            let object = match response {
+                Ok((response, progress)) => object
+                    .with("leader", response.leader)
+                    .with("term", response.term)
                     .with("ranges", progress.ranges.max(1))
                     .with("replicas", if progress.split { progress.replicas } else { 1 })
                     .with("leaderless_ranges", progress.leaderless_ranges)
                     .with("ranges_behind", progress.ranges_behind)
-                    .timestamp("applied_timestamp", answer.applied_timestamp)
+                    .timestamp("applied_timestamp", response.applied_timestamp)
                     .with("snapshot_bytes", progress.snapshot_bytes)
                     .with("snapshot_expected_bytes", progress.snapshot_expected_bytes)
                     .with("certificate_warnings", progress.certificate_warnings.clone())
@@ -149,9 +151,9 @@ pub async fn status(connection: &Connection, admin: &[String], format: Format) -
     if !format.json {
         regions::add_column(&mut rows, &details, cluster.members.iter().map(|member| member.node));
         print(format, Object::default(), || table(&rows))?;
-        for (answer, progress) in &answered {
+        for (response, progress) in &responded {
             for warning in &progress.certificate_warnings {
-                print(format, Object::default(), || format!("warning: node {}: {warning}", answer.node))?;
+                print(format, Object::default(), || format!("warning: node {}: {warning}", response.node))?;
             }
         }
     }
@@ -207,11 +209,11 @@ fn weakness(leader: &GetProgressResponse, voters: usize) -> Option<String> {
 
 /// Counts the ranges, and those without a leader. A member only judges its own replicas, and may be cut off or not have
 /// heard of a new leader yet. So the best-informed member that has all ranges is believed, or else the worst report.
-fn count_ranges(answers: &[&(GetClusterResponse, GetProgressResponse)]) -> (u32, u32) {
-    let best = answers.iter().max_by_key(|(of, progress)| (of.leader == of.node, progress.ranges));
+fn count_ranges(responses: &[&(GetClusterResponse, GetProgressResponse)]) -> (u32, u32) {
+    let best = responses.iter().max_by_key(|(of, progress)| (of.leader == of.node, progress.ranges));
     let ranges = best.map_or(0, |(_, progress)| progress.ranges);
     let leaderless = |replicas| {
-        let members = answers.iter().filter(move |(_, progress)| progress.replicas >= replicas);
+        let members = responses.iter().filter(move |(_, progress)| progress.replicas >= replicas);
         members.map(|(_, progress)| progress.leaderless_ranges)
     };
     let reported = leaderless(ranges).min().or_else(|| leaderless(0).max()).unwrap_or(0);
@@ -219,8 +221,8 @@ fn count_ranges(answers: &[&(GetClusterResponse, GetProgressResponse)]) -> (u32,
     (ranges, best.map_or(0, |(_, progress)| progress.unavailable_ranges).max(reported))
 }
 
-fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
-    match answer.leader {
+fn state(member: &ClusterMember, response: &GetClusterResponse) -> &'static str {
+    match response.leader {
         0 => "no leader",
         leader if leader == member.node => "leading",
         _ => "following",
@@ -228,7 +230,7 @@ fn state(member: &ClusterMember, answer: &GetClusterResponse) -> &'static str {
 }
 
 /// Formats how far a member is behind. The upper 46 bits of a timestamp are milliseconds.
-fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgressResponse) -> String {
+fn behind(newest: Option<u64>, response: &GetClusterResponse, progress: &GetProgressResponse) -> String {
     if progress.ranges_behind > 0 {
         return format!(
             "{} of {} ranges",
@@ -236,20 +238,20 @@ fn behind(newest: Option<u64>, answer: &GetClusterResponse, progress: &GetProgre
             progress.replicas.max(progress.ranges_behind)
         );
     }
-    let applied = keys::Timestamp(answer.applied_timestamp).millis();
+    let applied = keys::Timestamp(response.applied_timestamp).millis();
     let millis = newest.map_or(0, |newest| keys::Timestamp(newest).millis().saturating_sub(applied));
     format!("{millis} ms")
 }
 
-async fn ask(cluster: &GetClusterResponse, member: &ClusterMember, dialer: &Dialer) -> Answer {
-    let (answer, progress) = call(&member.client_address, dialer).await.map_err(NoAnswer::Unreachable)?;
-    let stranger = match answer.node {
+async fn ask(cluster: &GetClusterResponse, member: &ClusterMember, dialer: &Dialer) -> Response {
+    let (response, progress) = call(&member.client_address, dialer).await.map_err(NoResponse::Unreachable)?;
+    let stranger = match response.node {
         0 => "an empty node answers".to_owned(),
-        _ if answer.cluster_id != cluster.cluster_id => "a node of another cluster answers".to_owned(),
+        _ if response.cluster_id != cluster.cluster_id => "a node of another cluster answers".to_owned(),
         node if node != member.node => format!("node {node} answers"),
-        _ => return Ok((answer, progress)),
+        _ => return Ok((response, progress)),
     };
-    Err(NoAnswer::Stranger(stranger))
+    Err(NoResponse::Stranger(stranger))
 }
 
 async fn call(address: &str, dialer: &Dialer) -> Result<(GetClusterResponse, GetProgressResponse), String> {
@@ -258,10 +260,11 @@ async fn call(address: &str, dialer: &Dialer) -> Result<(GetClusterResponse, Get
     }
     let channel = dialer.channel(address).map_err(|error| error.to_string())?;
     let mut cluster = ClusterClient::new(channel);
-    let answer = cluster.get_cluster(GetClusterRequest {}).await.map_err(|status| status_message(&status))?;
+    let response =
+        cluster.get_cluster(GetClusterRequest {}).await.map_err(|status| status_message(&status))?;
     let progress =
         cluster.get_progress(GetProgressRequest {}).await.map_err(|status| status_message(&status))?;
-    Ok((answer.into_inner(), progress.into_inner()))
+    Ok((response.into_inner(), progress.into_inner()))
 }
 
 fn role(member: &ClusterMember) -> &'static str {

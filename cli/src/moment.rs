@@ -111,7 +111,7 @@ fn take_zone<'a>(words: &mut Vec<&'a str>) -> Option<&'a str> {
 
 /// Returns the time on the clock of this machine.
 pub fn wall_time() -> Time {
-    Time(jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0))
+    Time(Timestamp::now().as_millisecond().try_into().unwrap_or(0))
 }
 
 #[cfg(test)]

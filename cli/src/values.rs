@@ -54,7 +54,7 @@ pub fn size(text: &str) -> Result<NonZeroU64, String> {
         .ok_or_else(|| "it must be above 0".to_owned())
 }
 
-/// Parses the id of a layer.
+/// Parses the id of a backup.
 pub fn id(text: &str) -> Result<String, &'static str> {
     let id = text.trim().to_lowercase();
     let is_id = id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit());

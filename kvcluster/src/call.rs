@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 use proto::v1::{Attempt, CloseSessionRequest, OpenSessionRequest, SettleRequest, WriteResponse};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -17,11 +17,11 @@ use crate::budget::Budget;
 use crate::error::Error;
 use crate::lane::{Lane, Lanes};
 use crate::link::Link;
-use crate::place::{Place, outcome_key};
 use crate::query::ReadFrom;
 use crate::router::Router;
 use crate::session::{Full, Sessions, Ticket};
 use crate::settle::in_form_of;
+use crate::target::{Target, outcome_key};
 use crate::timeout::Timeout;
 use crate::verdict::{End, Kind, Step, Trial};
 
@@ -81,25 +81,25 @@ impl Core {
         request: Request,
         to: ReadFrom,
         deadline: Instant,
-    ) -> Result<Answer, Error> {
+    ) -> Result<Response, Error> {
         let mut attempts = Attempts::new(self, &request, Kind::Repeatable, to, deadline);
         self.budgets[attempts.lane].call();
         loop {
-            if let Next::Done(answer) = attempts.next(self, request.clone()).await? {
-                return Ok(answer);
+            if let Next::Done(response) = attempts.next(self, request.clone()).await? {
+                return Ok(response);
             }
         }
     }
 
     /// Makes a write, which takes effect at most once. If it is left unsettled, [`Error::CommitUnknown`] names it.
-    pub(crate) async fn write(&self, mut request: Request, deadline: Instant) -> Result<Answer, Error> {
+    pub(crate) async fn write(&self, mut request: Request, deadline: Instant) -> Result<Response, Error> {
         let mut attempts = Attempts::new(self, &request, Kind::Write, ReadFrom::Leader, deadline);
         self.budgets[attempts.lane].call();
         let mut ticket = self.ticket(attempts.lane, deadline).await?;
         loop {
             set_attempt(&mut request, ticket.attempt(attempts.trial.unknown()));
             let error = match attempts.next(self, request.clone()).await {
-                Ok(Next::Done(answer)) => return Ok(answer),
+                Ok(Next::Done(response)) => return Ok(response),
                 Ok(Next::Again) => continue,
                 Ok(Next::NewSession) => {
                     self.sessions.expired(ticket.session());
@@ -113,7 +113,7 @@ impl Core {
             }
             let key = outcome_key(&request);
             match self.settle(ticket.attempt(true), key.clone(), attempts.avoid.take(), deadline).await {
-                Ok(Some(answer)) => return Ok(in_form_of(&request, answer)),
+                Ok(Some(response)) => return Ok(in_form_of(&request, response)),
                 Ok(None) => return Err(attempts.trial.definite()),
                 Err(gone @ (Error::SessionExpired | Error::AlreadyAcknowledged)) => return Err(gone),
                 // If this client has got another name meanwhile, its session only looks as if it had ended.
@@ -129,7 +129,7 @@ impl Core {
         }
     }
 
-    /// Asks what became of a write. Returns its answer, or `None` if it was not done and never will be.
+    /// Asks what became of a write. Returns its response, or `None` if it was not done and never will be.
     pub(crate) async fn settle(
         &self,
         attempt: Attempt,
@@ -144,7 +144,7 @@ impl Core {
         (attempts.avoid, attempts.timeout) = (avoid, attempts.timeout.min(left / 3));
         loop {
             match attempts.next(self, request.clone()).await? {
-                Next::Done(Answer::Settle(settled)) => return Ok(settled.answer),
+                Next::Done(Response::Settle(settled)) => return Ok(settled.answer),
                 Next::Done(other) => return Err(mismatch(&other)),
                 Next::Again | Next::NewSession => {}
             }
@@ -174,12 +174,12 @@ impl Core {
                     }
                 }
                 Err(Full::Wait) => {
-                    tokio::time::timeout_at(deadline.into(), self.sessions.room[lane].notified())
+                    tokio::time::timeout_at(deadline.into(), self.sessions.capacity[lane].notified())
                         .await
                         .map_err(|_| Error::Busy { retry_after: Duration::ZERO })?;
                     // There may be room for other waiting tasks, too.
                     if let Ok(ticket) = self.sessions.take(lane, Instant::now()) {
-                        self.sessions.room[lane].notify_one();
+                        self.sessions.capacity[lane].notify_one();
                         return Ok(ticket);
                     }
                 }
@@ -197,7 +197,7 @@ impl Core {
     async fn open_session(&self, deadline: Instant) -> Result<(), Error> {
         let request = Request::OpenSession(OpenSessionRequest::default());
         match self.repeatable(request, ReadFrom::Leader, deadline).await? {
-            Answer::OpenSession(opened) => {
+            Response::OpenSession(opened) => {
                 let expires_after = Duration::from_millis(opened.expires_after_millis);
                 self.sessions.opened(opened.session, expires_after, Instant::now());
                 Ok(())
@@ -215,7 +215,7 @@ struct Attempts {
     deadline: Instant,
     /// From this time on, a write with an unknown outcome is settled instead of retried.
     settle_from: Instant,
-    /// The timeout of the next attempt. It doubles after each timeout, because the answer may just take longer.
+    /// The timeout of the next attempt. It doubles after each timeout, because the response may just take longer.
     timeout: Duration,
     failures: Failures,
     /// When an attempt first found no leader.
@@ -227,7 +227,7 @@ struct Attempts {
 }
 
 enum Next {
-    Done(Answer),
+    Done(Response),
     Again,
     NewSession,
 }
@@ -244,7 +244,7 @@ impl Attempts {
         Self {
             trial: Trial::new(kind),
             to,
-            lane: core.router.lane(Place::of(request), now),
+            lane: core.router.lane(Target::of(request), now),
             deadline,
             settle_from: deadline - settling,
             timeout,
@@ -276,7 +276,7 @@ impl Attempts {
             return Err(self.trial.in_doubt(error));
         }
         if self.failures != Failures::default() {
-            self.lane = core.router.lane(Place::of(&request), now);
+            self.lane = core.router.lane(Target::of(&request), now);
         }
         let link = core.router.route_in(self.lane, self.to, self.avoid.as_ref(), now);
         let queued = match core.attempt_timeout {
@@ -302,7 +302,7 @@ impl Attempts {
             core.router.redirected(address);
         }
         let again = match self.trial.judge(end) {
-            Step::Done(answer) => return Ok(Next::Done(answer)),
+            Step::Done(response) => return Ok(Next::Done(response)),
             Step::Fail(error) => return Err(error),
             Step::NewSession => return Ok(Next::NewSession),
             Step::Again(again) => again,
@@ -333,7 +333,7 @@ impl Attempts {
 }
 
 fn set_attempt(request: &mut Request, attempt: Attempt) {
-    let place = match request {
+    let target = match request {
         Request::Put(put) => &mut put.attempt,
         Request::ConditionalPut(put) => &mut put.attempt,
         Request::Delete(delete) => &mut delete.attempt,
@@ -354,12 +354,12 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,
     };
-    *place = Some(attempt);
+    *target = Some(attempt);
 }
 
-/// Returns the error for an answer that does not match the request.
-pub(crate) fn mismatch(answer: &Answer) -> Error {
-    let name = format!("{answer:?}");
+/// Returns the error for a response that does not match the request.
+pub(crate) fn mismatch(response: &Response) -> Error {
+    let name = format!("{response:?}");
     let name = name.split('(').next().unwrap_or_default();
     Error::OutcomeUnknown { message: format!("the node sent a {name} response to another kind of request") }
 }

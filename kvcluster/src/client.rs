@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 use proto::v1::{
     self, Attempt, BeginRequest, ClaimRequest, ClaimResponse, ConditionalPutRequest, DeleteRangeRequest,
     DeleteRangeResponse, DeleteRequest, DeleteResponse, GetClusterResponse, GetRequest, HoldRequest,
@@ -38,11 +38,11 @@ pub struct Client {
     pub(crate) read_from: ReadFrom,
 }
 
-/// Awaits a call and unwraps the expected variant of its answer.
-macro_rules! answer {
+/// Awaits a call and unwraps the expected variant of its response.
+macro_rules! response {
     ($call:expr, $variant:ident) => {
         match $call.await? {
-            Answer::$variant(answer) => Ok(answer),
+            Response::$variant(response) => Ok(response),
             other => Err(mismatch(&other)),
         }
     };
@@ -114,7 +114,7 @@ impl Client {
     /// See [`Error`].
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<PutResponse, Error> {
         let put = PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() };
-        answer!(self.change(Request::Put(put)), Put)
+        response!(self.change(Request::Put(put)), Put)
     }
 
     /// Sets a key that is deleted once the TTL has passed since this call or the last [`Client::keep_alive`]. That may
@@ -144,7 +144,7 @@ impl Client {
             Request::KeepAlive(KeepAliveRequest { key: key.into(), version, keyspace: String::new() });
         let deadline = self.deadline();
         let call = || self.core.repeatable(lease.clone(), ReadFrom::Leader, deadline);
-        let renewed = answer!(once_upgraded(deadline, call), KeepAlive)?;
+        let renewed = response!(once_upgraded(deadline, call), KeepAlive)?;
         Ok(renewed.alive.then(|| Duration::from_millis(renewed.ttl_millis)))
     }
 
@@ -162,7 +162,7 @@ impl Client {
         let condition = Some(test.on(Bytes::new()));
         let (key, value) = (key.into(), value.into());
         let put = ConditionalPutRequest { key, value, condition, ..ConditionalPutRequest::default() };
-        answer!(self.change(Request::ConditionalPut(put)), ConditionalPut)
+        response!(self.change(Request::ConditionalPut(put)), ConditionalPut)
             .and_then(ConditionalPutResponse::from_proto)
     }
 
@@ -172,7 +172,7 @@ impl Client {
     /// See [`Error`].
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<DeleteResponse, Error> {
         let delete = DeleteRequest { key: key.into(), ..DeleteRequest::default() };
-        answer!(self.change(Request::Delete(delete)), Delete)
+        response!(self.change(Request::Delete(delete)), Delete)
     }
 
     /// Atomically deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that the range
@@ -189,7 +189,7 @@ impl Client {
     ) -> Result<DeleteRangeResponse, Error> {
         let delete =
             DeleteRangeRequest { start: start.into(), end: end.into(), ..DeleteRangeRequest::default() };
-        answer!(self.change(Request::DeleteRange(delete)), DeleteRange)
+        response!(self.change(Request::DeleteRange(delete)), DeleteRange)
     }
 
     /// Applies several operations atomically. If a condition does not hold, nothing is changed, and the `failure` of
@@ -208,7 +208,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn begin(&self) -> Result<u64, Error> {
-        answer!(self.to_leader(Request::Begin(BeginRequest::default())), Begin).map(|begun| begun.timestamp)
+        response!(self.to_leader(Request::Begin(BeginRequest::default())), Begin).map(|begun| begun.timestamp)
     }
 
     /// Like [`Client::write`], for the commit of a transaction that is made without [`Client::transaction`]. With a
@@ -229,7 +229,7 @@ impl Client {
         });
         let deadline = self.deadline();
         let call = || self.core.write(write.clone(), deadline);
-        answer!(once_upgraded(deadline, call), Write).and_then(WriteResponse::from_proto)
+        response!(once_upgraded(deadline, call), Write).and_then(WriteResponse::from_proto)
     }
 
     /// Waits for a transaction's turn at a key, or at the span from it to `end` (exclusive). Younger transactions and
@@ -259,7 +259,7 @@ impl Client {
     pub async fn release_claims(&self, priority: Priority, key: impl Into<Bytes>) -> Result<(), Error> {
         let release =
             ReleaseClaimsRequest { priority: Some(priority), key: key.into(), keyspace: String::new() };
-        answer!(self.to_leader(Request::ReleaseClaims(release)), ReleaseClaims).map(drop)
+        response!(self.to_leader(Request::ReleaseClaims(release)), ReleaseClaims).map(drop)
     }
 
     /// Reads one page of a range: by default, at most 1,000 keys and 1 MiB. If there may be more, the `resume` of the
@@ -269,7 +269,8 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn scan(&self, scan: &Scan) -> Result<ScanResponse, Error> {
-        answer!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan).map(ScanResponse::from_proto)
+        response!(self.read(Request::Scan(scan.to_proto(self.consistency))), Scan)
+            .map(ScanResponse::from_proto)
     }
 
     /// Reads a range page by page. All pages show the state at the time of the first one.
@@ -287,7 +288,7 @@ impl Client {
     pub async fn hold(&self, timestamp: u64, duration: Duration) -> Result<HoldResponse, Error> {
         let duration_millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let hold = HoldRequest { timestamp, duration_millis, keyspace: String::new() };
-        answer!(self.to_leader(Request::Hold(hold)), Hold)
+        response!(self.to_leader(Request::Hold(hold)), Hold)
     }
 
     /// Ends a hold. Does nothing if it has already ended.
@@ -296,7 +297,7 @@ impl Client {
     /// See [`Error`].
     pub async fn release_hold(&self, hold: u64) -> Result<(), Error> {
         let release = ReleaseHoldRequest { hold, keyspace: String::new() };
-        answer!(self.to_leader(Request::ReleaseHold(release)), ReleaseHold).map(drop)
+        response!(self.to_leader(Request::ReleaseHold(release)), ReleaseHold).map(drop)
     }
 
     /// Raises the barrier, a number of the cluster that never falls. Whoever still finds it lower, in a read or with
@@ -309,7 +310,7 @@ impl Client {
         let raise = Request::RaiseBarrier(RaiseBarrierRequest { barrier, keyspace: String::new() });
         let deadline = self.deadline();
         let call = || self.core.repeatable(raise.clone(), ReadFrom::Leader, deadline);
-        answer!(once_upgraded(deadline, call), RaiseBarrier).map(drop)
+        response!(once_upgraded(deadline, call), RaiseBarrier).map(drop)
     }
 
     /// Returns the writes of this client and its clones whose outcome is unknown, oldest first. The client remembers
@@ -358,8 +359,8 @@ impl Client {
             let link = self.core.router.route(self.read_from, avoid.as_ref(), now);
             let timeout = self.core.attempt_timeout().min(deadline.saturating_duration_since(now));
             let message = match members(&link, timeout).await {
-                Ok(answer) if self.core.router.learn(&answer) => return Ok(answer),
-                Ok(answer) => format!("it belongs to another cluster, {}", answer.cluster_id),
+                Ok(response) if self.core.router.learn(&response) => return Ok(response),
+                Ok(response) => format!("it belongs to another cluster, {}", response.cluster_id),
                 Err(status) => status_message(&status),
             };
             if Instant::now() + self.core.backoff.max >= deadline {
@@ -400,35 +401,35 @@ impl Client {
         claim: ClaimRequest,
         deadline: Instant,
     ) -> Result<ClaimResponse, Error> {
-        answer!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
+        response!(self.core.repeatable(Request::Claim(claim), ReadFrom::Leader, deadline), Claim)
     }
 
     async fn read_key(&self, key: Bytes, omit_timestamp: bool) -> Result<v1::GetResponse, Error> {
         let consistency = self.consistency.to_proto();
         let get = GetRequest { key, consistency, omit_timestamp, keyspace: String::new() };
-        answer!(self.read(Request::Get(get)), Get)
+        response!(self.read(Request::Get(get)), Get)
     }
 
-    async fn read(&self, request: Request) -> Result<Answer, Error> {
+    async fn read(&self, request: Request) -> Result<Response, Error> {
         self.core.repeatable(request, self.read_from, self.deadline()).await
     }
 
     /// Makes a call that only the leader serves. A retry may create a second hold, which does no harm and ends by
     /// itself.
-    async fn to_leader(&self, request: Request) -> Result<Answer, Error> {
+    async fn to_leader(&self, request: Request) -> Result<Response, Error> {
         self.core.repeatable(request, ReadFrom::Leader, self.deadline()).await
     }
 
-    async fn change(&self, request: Request) -> Result<Answer, Error> {
+    async fn change(&self, request: Request) -> Result<Response, Error> {
         self.core.write(request, self.deadline()).await
     }
 }
 
 /// Repeats a call while the cluster version does not allow it. A new cluster takes a moment to learn what all its
 /// members know.
-async fn once_upgraded<F>(deadline: Instant, call: impl Fn() -> F) -> Result<Answer, Error>
+async fn once_upgraded<F>(deadline: Instant, call: impl Fn() -> F) -> Result<Response, Error>
 where
-    F: Future<Output = Result<Answer, Error>>,
+    F: Future<Output = Result<Response, Error>>,
 {
     loop {
         match call().await {

@@ -19,7 +19,7 @@ use crate::router::Router;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest interval between two rounds.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
-/// How long to wait for the answer of a node that is near.
+/// How long to wait for the response of a node that is near.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// A far node gets this many round trips more, which is enough to connect again.
 const ROUND_TRIPS: u32 = 4;
@@ -52,27 +52,27 @@ pub(crate) async fn run(router: Arc<Router>, keeps_cluster: bool) {
 async fn round(router: &Router, keeps_cluster: bool) {
     let is_split = router.with_routes(|_| ()).is_some();
     let mut asked: FuturesUnordered<_> = router.links().into_iter().map(|link| ask(link, is_split)).collect();
-    // Whether an endpoint still belongs to the known cluster, and an answer of an endpoint that does not.
+    // Whether an endpoint still belongs to the known cluster, and a response of an endpoint that does not.
     let (mut confirmed, mut other) = (false, None);
-    while let Some(answer) = asked.next().await {
+    while let Some(response) = asked.next().await {
         router.update_farthest();
-        let Some((link, answer, is_split)) = answer else { continue };
-        let learned = router.learn(&answer);
-        link.set_knows_leader(learned && answer.leader != 0);
+        let Some((link, response, is_split)) = response else { continue };
+        let learned = router.learn(&response);
+        link.set_knows_leader(learned && response.leader != 0);
         if learned && is_split {
             router.split();
         }
         if router.is_endpoint(&link) {
-            confirmed |= learned && !answer.cluster_id.is_empty();
-            other = (!learned).then_some(answer).or(other);
+            confirmed |= learned && !response.cluster_id.is_empty();
+            other = (!learned).then_some(response).or(other);
         }
     }
-    if let Some(answer) = other.filter(|_| !confirmed) {
+    if let Some(response) = other.filter(|_| !confirmed) {
         if router.other_cluster.set(()).is_ok() || !keeps_cluster {
-            tracing::warn!(cluster = answer.cluster_id, "the endpoints now lead to another cluster");
+            tracing::warn!(cluster = response.cluster_id, "the endpoints now lead to another cluster");
         }
         if !keeps_cluster {
-            router.replaced(&answer);
+            router.replaced(&response);
         }
     }
 }
@@ -80,20 +80,20 @@ async fn round(router: &Router, keeps_cluster: bool) {
 /// Finds out whether a node that has never answered in time is just far away. If so, the next round waits longer for it.
 async fn probe(link: Arc<Link>, doubt: Arc<Notify>) {
     let began = Instant::now();
-    if let Ok(answer) = members(&link, FIRST_TIMEOUT).await {
-        link.answered(answer.node, began.elapsed());
+    if let Ok(response) = members(&link, FIRST_TIMEOUT).await {
+        link.answered(response.node, began.elapsed());
         doubt.notify_one();
     }
 }
 
-/// Returns the answer of a node, and whether it knows of a split. It is not asked for a split that `is_known`.
+/// Returns the response of a node, and whether it knows of a split. It is not asked for a split that `is_known`.
 async fn ask(link: Arc<Link>, is_known: bool) -> Option<(Arc<Link>, GetClusterResponse, bool)> {
     let began = Instant::now();
     match members(&link, timeout_for(&link)).await {
-        Ok(answer) => {
-            link.answered(answer.node, began.elapsed());
+        Ok(response) => {
+            link.answered(response.node, began.elapsed());
             let is_split = !is_known && is_split(&link).await;
-            Some((link, answer, is_split))
+            Some((link, response, is_split))
         }
         Err(status) => {
             let is_late = status.code() == Code::DeadlineExceeded;
@@ -118,14 +118,14 @@ fn timeout_for(link: &Link) -> Duration {
 
 async fn is_split(link: &Link) -> bool {
     let mut cluster = ClusterClient::new(link.channel());
-    let answer = tokio::time::timeout(timeout_for(link), cluster.get_progress(GetProgressRequest {})).await;
-    matches!(answer, Ok(Ok(progress)) if progress.get_ref().split)
+    let response = tokio::time::timeout(timeout_for(link), cluster.get_progress(GetProgressRequest {})).await;
+    matches!(response, Ok(Ok(progress)) if progress.get_ref().split)
 }
 
 /// Asks a node for the members that it knows.
 pub(crate) async fn members(link: &Link, timeout: Duration) -> Result<GetClusterResponse, tonic::Status> {
     let mut cluster = ClusterClient::new(link.channel());
-    let answer = tokio::time::timeout(timeout, cluster.get_cluster(GetClusterRequest {})).await;
-    let late = |_| tonic::Status::deadline_exceeded("no answer in time");
-    Ok(answer.map_err(late)??.into_inner())
+    let response = tokio::time::timeout(timeout, cluster.get_cluster(GetClusterRequest {})).await;
+    let late = |_| tonic::Status::deadline_exceeded("no response in time");
+    Ok(response.map_err(late)??.into_inner())
 }

@@ -11,8 +11,8 @@ use crate::error::Error;
 use crate::link::Link;
 use crate::router::Router;
 
-/// How long to wait for an answer. An endpoint may be much farther away than the one that has answered, and its first
-/// answer takes three round trips with TLS.
+/// How long to wait for a response. An endpoint may be much farther away than the one that has answered, and its first
+/// response takes three round trips with TLS.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait even if the deadline is closer.
 const LEAST: Duration = Duration::from_millis(200);

@@ -141,7 +141,7 @@ pub enum Error {
         message: String,
     },
     /// The call did not complete within its deadline.
-    #[error("no answer within the deadline")]
+    #[error("no response within the deadline")]
     DeadlineExceeded,
     /// The write may have been done or may still be. This is rare: writes usually report [`Error::CommitUnknown`].
     #[error("the outcome of the write is unknown: {message}")]

@@ -25,7 +25,7 @@
 //!
 //! In the source, `client` has the calls, `call` retries them, `verdict` decides what the result of an attempt means,
 //! `session` numbers the writes, `settle` identifies writes with an unknown outcome, `link` is the connection to a
-//! node, `router` chooses a node, and `discover` finds the nodes. On a cluster that has been split into ranges, `place`
+//! node, `router` chooses a node, and `discover` finds the nodes. On a cluster that has been split into ranges, `target`
 //! says where a request is served, `routes` who leads there, and `lane` keeps the calls for different leaders apart.
 //! `distance` estimates how far away a node is, and `timeout` lets the default timeouts grow with that.
 
@@ -41,7 +41,6 @@ mod error;
 mod lane;
 mod link;
 mod locks;
-mod place;
 mod query;
 mod response;
 mod router;
@@ -49,6 +48,7 @@ mod routes;
 mod scan;
 mod session;
 mod settle;
+mod target;
 mod timeout;
 mod token;
 mod transaction;

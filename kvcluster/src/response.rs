@@ -112,15 +112,15 @@ impl ConditionFailure {
 }
 
 impl ConditionalPutResponse {
-    pub(crate) fn from_proto(answer: v1::ConditionalPutResponse) -> Result<Self, Error> {
-        let failure = answer.failure.map(ConditionFailure::from_proto).transpose()?;
-        Ok(Self { failure, timestamp: answer.timestamp })
+    pub(crate) fn from_proto(response: v1::ConditionalPutResponse) -> Result<Self, Error> {
+        let failure = response.failure.map(ConditionFailure::from_proto).transpose()?;
+        Ok(Self { failure, timestamp: response.timestamp })
     }
 }
 
 impl WriteResponse {
-    pub(crate) fn from_proto(answer: v1::WriteResponse) -> Result<Self, Error> {
-        let failure = answer.failure.map(ConditionFailure::from_proto).transpose()?;
-        Ok(Self { failure, timestamp: answer.timestamp, deleted: answer.deleted })
+    pub(crate) fn from_proto(response: v1::WriteResponse) -> Result<Self, Error> {
+        let failure = response.failure.map(ConditionFailure::from_proto).transpose()?;
+        Ok(Self { failure, timestamp: response.timestamp, deleted: response.deleted })
     }
 }

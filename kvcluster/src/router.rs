@@ -13,9 +13,9 @@ use tokio::sync::{Notify, SetOnce};
 use crate::error::Error;
 use crate::lane::Lane;
 use crate::link::{Cluster, Link, Settings};
-use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::routes::Routes;
+use crate::target::Target;
 use crate::timeout::Timeout;
 
 #[derive(Debug)]
@@ -100,13 +100,13 @@ impl Router {
     }
 
     /// Returns the lane of the requests at a place.
-    pub(crate) fn lane(&self, place: Option<Place<'_>>, now: Instant) -> Lane {
+    pub(crate) fn lane(&self, target: Option<Target<'_>>, now: Instant) -> Lane {
         let view = self.read();
-        let Some((routes, place)) = view.routes.as_ref().zip(place) else { return Lane::Cluster };
+        let Some((routes, target)) = view.routes.as_ref().zip(target) else { return Lane::Cluster };
         if routes.is_old(now) {
             self.old_routes.notify_one();
         }
-        match routes.leader(place) {
+        match routes.leader(target) {
             Some(0) => Lane::Leaderless,
             Some(leader) => {
                 view.members.iter().position(|(node, _)| *node == leader).map_or(Lane::Cluster, Lane::Member)
@@ -131,8 +131,8 @@ impl Router {
         let view = self.read();
         let other = |link: &Arc<Link>| !avoid.is_some_and(|avoid| Arc::ptr_eq(avoid, link));
         // A leader that does not respond at its address can still be reached through any node that does.
-        let answers = |link: &Arc<Link>| link.usable(now) && !link.is_silent();
-        let good = |link: &Arc<Link>| other(link) && answers(link);
+        let responses = |link: &Arc<Link>| link.usable(now) && !link.is_silent();
+        let good = |link: &Arc<Link>| other(link) && responses(link);
         let leader = match lane {
             Lane::Cluster => view.leader.as_ref(),
             Lane::Leaderless => None,
@@ -151,7 +151,7 @@ impl Router {
         let links = (0..view.links.len()).map(|at| &view.links[(turn.wrapping_add(at)) % view.links.len()]);
         let found = links.clone().find(|link| good(link));
         // If only the node that just failed responds, it is asked again.
-        let found = found.or_else(|| links.clone().find(|link| answers(link)));
+        let found = found.or_else(|| links.clone().find(|link| responses(link)));
         let found = found.or_else(|| links.clone().find(|link| other(link) && link.usable(now)));
         found.unwrap_or(&view.links[turn % view.links.len()]).clone()
     }
@@ -182,25 +182,25 @@ impl Router {
     }
 
     /// Updates the view with what a node says about the members and the leader. Returns false if the node belongs to
-    /// another cluster, whose answer is ignored.
-    pub(crate) fn learn(&self, answer: &GetClusterResponse) -> bool {
+    /// another cluster, whose response is ignored.
+    pub(crate) fn learn(&self, response: &GetClusterResponse) -> bool {
         let mut view = self.write();
-        let id = &answer.cluster_id;
+        let id = &response.cluster_id;
         if !id.is_empty() && view.cluster.get_or_init(|| id.clone()) != id {
             return false;
         }
-        if answer.term < view.term {
+        if response.term < view.term {
             return true;
         }
         // A node that is cut off may know of no leader although its term has one.
-        let knows_less = answer.term == view.term && answer.leader == 0;
+        let knows_less = response.term == view.term && response.leader == 0;
         let leader = view.leader.take().filter(|leader| knows_less && leader.latency().is_some());
-        view.term = answer.term;
-        let known = answer.members.iter().filter(|member| !member.client_address.is_empty());
+        view.term = response.term;
+        let known = response.members.iter().filter(|member| !member.client_address.is_empty());
         let mut wanted: HashSet<&str> = self.endpoints.iter().map(String::as_str).collect();
         // The limit keeps answers from making a client open any number of connections.
         wanted.extend(known.clone().map(|member| member.client_address.as_str()).take(LINKED_MEMBERS));
-        let named = known.clone().find(|member| member.node == answer.leader);
+        let named = known.clone().find(|member| member.node == response.leader);
         wanted.extend(named.map(|named| named.client_address.as_str()));
         view.links.retain(|link| wanted.contains(link.address()));
         let before = view.links.len();
@@ -213,7 +213,7 @@ impl Router {
         }
         view.leader = named.and_then(|named| self.link(&mut view, &named.client_address)).or(leader);
         let link = |address: &str| view.links.iter().find(|link| link.address() == address).cloned();
-        let members = answer.members.iter().take(LINKED_MEMBERS);
+        let members = response.members.iter().take(LINKED_MEMBERS);
         view.members = members.map(|member| (member.node, link(&member.client_address))).collect();
         drop(view);
         self.learned.notify_waiters();
@@ -226,13 +226,13 @@ impl Router {
     }
 
     /// Starts over with an empty view, because the endpoints now lead to another cluster.
-    pub(crate) fn replaced(&self, answer: &GetClusterResponse) {
+    pub(crate) fn replaced(&self, response: &GetClusterResponse) {
         let mut view = View::default();
         for endpoint in &self.endpoints {
             self.link(&mut view, endpoint);
         }
         *self.write() = view;
-        self.learn(answer);
+        self.learn(response);
     }
 
     /// Follows a node's hint that the leader is at this address.
@@ -305,7 +305,7 @@ mod tests {
     /// Returns a router whose nodes a, b and c have answered after these times, again and again. The leader is a.
     fn at_distances(millis: [u64; 3]) -> Router {
         let router = router(&["a:1", "b:1", "c:1"]);
-        router.learn(&answer(1, 1, &[(1, "a:1"), (2, "b:1"), (3, "c:1")]));
+        router.learn(&response(1, 1, &[(1, "a:1"), (2, "b:1"), (3, "c:1")]));
         sample(&router, millis);
         router
     }
@@ -322,7 +322,7 @@ mod tests {
         router.route(ReadFrom::Leader, None, Instant::now()).address().to_owned()
     }
 
-    fn answer(term: u64, leader: u64, members: &[(u64, &str)]) -> GetClusterResponse {
+    fn response(term: u64, leader: u64, members: &[(u64, &str)]) -> GetClusterResponse {
         let member = |&(node, address): &(u64, &str)| ClusterMember {
             node,
             voter: true,
@@ -345,19 +345,19 @@ mod tests {
     #[tokio::test]
     async fn leader_of_the_latest_term_is_asked() {
         let (router, now) = (router(&["a:1"]), Instant::now());
-        router.learn(&answer(3, 2, &[(1, "a:1"), (2, "b:1"), (3, "")]));
+        router.learn(&response(3, 2, &[(1, "a:1"), (2, "b:1"), (3, "")]));
         assert_eq!(addresses(&router), ["a:1", "b:1"]);
         let leader = router.route(ReadFrom::Leader, None, now);
         assert_eq!(leader.address(), "b:1");
         // A node with an older term does not change that.
-        router.learn(&answer(2, 1, &[(1, "a:1")]));
+        router.learn(&response(2, 1, &[(1, "a:1")]));
         assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "b:1");
         // If the leader just failed, another node is asked.
         assert_eq!(router.route(ReadFrom::Leader, Some(&leader), now).address(), "a:1");
         router.redirected("c:1");
         assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "c:1");
         // Former members are forgotten, but endpoints are not.
-        router.learn(&answer(4, 0, &[(2, "b:1")]));
+        router.learn(&response(4, 0, &[(2, "b:1")]));
         assert_eq!(addresses(&router), ["a:1", "b:1"]);
         let asked: Vec<_> = (0..2).map(|_| router.route(ReadFrom::Leader, None, now)).collect();
         assert_ne!(asked[0].address(), asked[1].address());
@@ -369,7 +369,7 @@ mod tests {
         let members: Vec<_> = (1..=100).map(|node| (node, format!("node-{node}:1"))).collect();
         let members: Vec<_> = members.iter().map(|(node, address)| (*node, address.as_str())).collect();
         let [first, second] = [(); 2].map(|()| {
-            router.learn(&answer(3, 90, &members));
+            router.learn(&response(3, 90, &members));
             router.route(ReadFrom::Leader, None, now)
         });
         assert!(first.address() == "node-90:1" && Arc::ptr_eq(&first, &second));
@@ -382,22 +382,22 @@ mod tests {
     async fn isolated_node_does_not_hide_the_leader() {
         let (router, now) = (router(&["a:1"]), Instant::now());
         let members = [(1, "a:1"), (2, "b:1")];
-        router.learn(&answer(3, 2, &members));
+        router.learn(&response(3, 2, &members));
         let leader = router.route(ReadFrom::Leader, None, now);
         leader.measured(Reach::Answers(Duration::from_millis(1)));
-        router.learn(&answer(3, 0, &members));
+        router.learn(&response(3, 0, &members));
         let asked = || router.route(ReadFrom::Leader, None, now);
         assert!((0..4).all(|_| asked().address() == "b:1"));
         // This changes if the leader does not answer either.
         leader.measured(Reach::Silent);
-        router.learn(&answer(3, 0, &members));
+        router.learn(&response(3, 0, &members));
         assert!((0..4).any(|_| asked().address() == "a:1"));
     }
 
     #[tokio::test]
     async fn unreachable_leader_is_asked_through_other_nodes() {
         let (router, now) = (router(&["a:1"]), Instant::now());
-        router.learn(&answer(3, 2, &[(1, "a:1"), (2, "b:1"), (3, "c:1")]));
+        router.learn(&response(3, 2, &[(1, "a:1"), (2, "b:1"), (3, "c:1")]));
         let asked = || router.route(ReadFrom::Leader, None, now);
         assert_eq!(asked().address(), "b:1");
         let silent = |link: &Arc<Link>| link.measured(Reach::Silent);
@@ -414,15 +414,15 @@ mod tests {
     #[tokio::test]
     async fn answers_of_another_cluster_are_ignored_until_it_replaces_this_one() {
         let (router, now) = (router(&["a:1"]), Instant::now());
-        let of = |cluster: &str, answer| GetClusterResponse { cluster_id: cluster.to_owned(), ..answer };
-        assert!(router.learn(&of("x", answer(3, 2, &[(1, "a:1"), (2, "b:1")]))));
-        let other = of("y", answer(1, 3, &[(3, "c:1")]));
+        let of = |cluster: &str, response| GetClusterResponse { cluster_id: cluster.to_owned(), ..response };
+        assert!(router.learn(&of("x", response(3, 2, &[(1, "a:1"), (2, "b:1")]))));
+        let other = of("y", response(1, 3, &[(3, "c:1")]));
         assert!(!router.learn(&other));
         assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "b:1");
         router.replaced(&other);
         assert_eq!(addresses(&router), ["a:1", "c:1"]);
         assert_eq!(router.route(ReadFrom::Leader, None, now).address(), "c:1");
-        assert!(!router.learn(&of("x", answer(9, 2, &[(2, "b:1")]))));
+        assert!(!router.learn(&of("x", response(9, 2, &[(2, "b:1")]))));
     }
 
     #[tokio::test]

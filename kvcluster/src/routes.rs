@@ -9,9 +9,9 @@ use tonic::{Request, Status};
 
 use crate::error::status_message;
 use crate::link::Link;
-use crate::place::Place;
 use crate::query::ReadFrom;
 use crate::router::Router;
+use crate::target::Target;
 use crate::timeout::Timeout;
 use crate::token::authorization;
 
@@ -32,9 +32,11 @@ pub(crate) struct Routes {
 
 impl Routes {
     /// Returns the node id of the leader at a place, which is 0 if there is no leader, or `None` if there is no route.
-    pub(crate) fn leader(&self, place: Place<'_>) -> Option<u64> {
+    pub(crate) fn leader(&self, target: Target<'_>) -> Option<u64> {
         let routes = &self.known.routes;
-        routes[..routes.partition_point(|route| place.is_from(&route.start))].last().map(|route| route.leader)
+        routes[..routes.partition_point(|route| target.is_from(&route.start))]
+            .last()
+            .map(|route| route.leader)
     }
 
     pub(crate) fn is_old(&self, now: Instant) -> bool {
@@ -46,9 +48,9 @@ impl Routes {
         GetRoutesRequest { known_version: self.known.version }
     }
 
-    fn learn(&mut self, answer: GetRoutesResponse) {
-        if answer.version != self.known.version {
-            self.known = answer;
+    fn learn(&mut self, response: GetRoutesResponse) {
+        if response.version != self.known.version {
+            self.known = response;
         }
     }
 }
@@ -62,8 +64,8 @@ pub(crate) async fn run(router: Arc<Router>) {
         let Some(question) = router.with_routes(|routes| routes.question(now)) else { continue };
         let link = router.route(ReadFrom::Leader, avoid.take().as_ref(), now);
         match ask(&router, &link, question).await {
-            Ok(answer) => {
-                router.with_routes(|routes| routes.learn(answer));
+            Ok(response) => {
+                router.with_routes(|routes| routes.learn(response));
             }
             Err(status) => {
                 let (address, message) = (link.address(), status_message(&status));
@@ -82,8 +84,8 @@ async fn ask(router: &Router, link: &Link, question: GetRoutesRequest) -> Result
         request.metadata_mut().insert("authorization", token);
     }
     let mut cluster = ClusterClient::new(link.channel());
-    let answer = tokio::time::timeout(router.length(TIMEOUT), cluster.get_routes(request)).await;
-    Ok(answer.map_err(|_| Status::deadline_exceeded("no answer in time"))??.into_inner())
+    let response = tokio::time::timeout(router.length(TIMEOUT), cluster.get_routes(request)).await;
+    Ok(response.map_err(|_| Status::deadline_exceeded("no response in time"))??.into_inner())
 }
 
 #[cfg(test)]
@@ -96,17 +98,17 @@ mod tests {
     fn keys_follow_the_last_route_that_starts_at_or_below_them() {
         let route = |(start, leader): (&'static str, u64)| Route { start: start.into(), leader };
         let mut routes = Routes::default();
-        assert_eq!(routes.leader(Place::Below(b"")), None);
+        assert_eq!(routes.leader(Target::Below(b"")), None);
         routes.learn(GetRoutesResponse {
             version: 7,
             routes: [("b", 1), ("m", 0), ("t", 3)].map(route).into(),
         });
-        // This is the answer if nothing has changed.
+        // This is the response if nothing has changed.
         routes.learn(GetRoutesResponse { version: 7, routes: Vec::new() });
         let keys = ["", "b", "c", "m", "t", "z"].map(str::as_bytes);
-        let at = keys.map(|key| routes.leader(Place::At(key)));
+        let at = keys.map(|key| routes.leader(Target::At(key)));
         assert_eq!(at, [None, Some(1), Some(1), Some(0), Some(3), Some(3)]);
-        let below = keys.map(|key| routes.leader(Place::Below(key)));
+        let below = keys.map(|key| routes.leader(Target::Below(key)));
         assert_eq!(below, [Some(3), None, Some(1), Some(1), Some(0), Some(3)]);
     }
 }

@@ -1,4 +1,4 @@
-//! Identifies writes with an unknown outcome, and converts the answer of `Settle` into that of the original call.
+//! Identifies writes with an unknown outcome, and converts the response of `Settle` into that of the original call.
 
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 use proto::v1::{ConditionalPutResponse, DeleteRangeResponse, DeleteResponse, PutResponse, WriteResponse};
 
 use crate::error::Error;
@@ -58,15 +58,15 @@ fn from_hex(text: &str) -> Option<Bytes> {
     HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok().filter(|key| !key.is_empty()).map(Bytes::from)
 }
 
-/// Converts the answer of `Settle`, which is always a `WriteResponse`, into the answer to `request`.
-pub(crate) fn in_form_of(request: &Request, answer: WriteResponse) -> Answer {
-    let WriteResponse { failure, timestamp, deleted } = answer;
+/// Converts the response of `Settle`, which is always a `WriteResponse`, into the response to `request`.
+pub(crate) fn in_form_of(request: &Request, response: WriteResponse) -> Response {
+    let WriteResponse { failure, timestamp, deleted } = response;
     match request {
-        Request::Put(_) => Answer::Put(PutResponse { timestamp }),
-        Request::ConditionalPut(_) => Answer::ConditionalPut(ConditionalPutResponse { failure, timestamp }),
-        Request::Delete(_) => Answer::Delete(DeleteResponse { deleted: deleted > 0, timestamp }),
-        Request::DeleteRange(_) => Answer::DeleteRange(DeleteRangeResponse { deleted, timestamp }),
-        _ => Answer::Write(WriteResponse { failure, timestamp, deleted }),
+        Request::Put(_) => Response::Put(PutResponse { timestamp }),
+        Request::ConditionalPut(_) => Response::ConditionalPut(ConditionalPutResponse { failure, timestamp }),
+        Request::Delete(_) => Response::Delete(DeleteResponse { deleted: deleted > 0, timestamp }),
+        Request::DeleteRange(_) => Response::DeleteRange(DeleteRangeResponse { deleted, timestamp }),
+        _ => Response::Write(WriteResponse { failure, timestamp, deleted }),
     }
 }
 

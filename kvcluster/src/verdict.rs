@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 
 use crate::error::Error;
 
@@ -11,14 +11,14 @@ use crate::error::Error;
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum End {
     /// The node answered without an error.
-    Answered(Answer),
+    Answered(Response),
     /// The node answered with an error.
     Refused(Error),
     /// The request was not executed: it was never sent, or the node rejected the whole stream.
     NotSent(Error),
-    /// The request was sent, but the stream broke before the answer.
+    /// The request was sent, but the stream broke before the response.
     Lost(Error),
-    /// The request was sent, but there was no answer in time.
+    /// The request was sent, but there was no response in time.
     TimedOut,
     /// The node answered that the write was not done and never will be.
     GivenUp,
@@ -51,7 +51,7 @@ pub(crate) enum Kind {
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Step {
     /// The call succeeds with this answer.
-    Done(Answer),
+    Done(Response),
     /// The call fails.
     Fail(Error),
     /// The session is gone and the write was certainly not done: retry it as a new write in another session.
@@ -95,7 +95,7 @@ impl Trial {
     /// Decides what to do after the latest attempt. Late answers to earlier ones are ignored.
     pub(crate) fn judge(&mut self, end: End) -> Step {
         match end {
-            End::Answered(answer) => Step::Done(answer),
+            End::Answered(response) => Step::Done(response),
             // A retry would be refused as well.
             End::NotSent(error @ (Error::TooLarge { .. } | Error::Denied { .. })) => {
                 Step::Fail(self.failure(error))
@@ -132,7 +132,7 @@ impl Trial {
             Error::DeadlineExceeded => self.judge(End::TimedOut),
             Error::OutcomeUnknown { .. } => self.judge(End::Lost(error)),
             Error::SessionExpired if self.kind == Kind::Write && !self.unknown => Step::NewSession,
-            // An answer that this client does not understand may mean anything.
+            // A response that this client does not understand may mean anything.
             Error::Unexpected { .. } => {
                 self.unknown = self.kind == Kind::Write;
                 Step::Fail(self.failure(error))
@@ -238,8 +238,8 @@ mod tests {
                 let Step::Fail(error) = trial.judge(End::Refused(error)) else { panic!() };
                 assert!(error.outcome_unknown());
             }
-            let answer = Answer::Put(PutResponse { timestamp: 5 });
-            assert_eq!(trial.judge(End::Answered(answer.clone())), Step::Done(answer));
+            let response = Response::Put(PutResponse { timestamp: 5 });
+            assert_eq!(trial.judge(End::Answered(response.clone())), Step::Done(response));
         }
     }
 

@@ -36,14 +36,14 @@ impl FromStr for CrashPoint {
 #[derive(Debug, Default)]
 pub struct CrashSwitch {
     point: Option<CrashPoint>,
-    seen: AtomicU32,
+    observations: AtomicU32,
 }
 
 impl CrashSwitch {
     /// Creates a switch for this crash point.
     #[must_use]
     pub fn new(point: Option<CrashPoint>) -> Self {
-        Self { point, seen: AtomicU32::new(0) }
+        Self { point, observations: AtomicU32::new(0) }
     }
 
     /// Must be called after `action` was carried out.
@@ -56,7 +56,7 @@ impl CrashSwitch {
 
     fn is_reached(&self, action: &str) -> bool {
         let Some(point) = self.point.as_ref().filter(|point| point.action == action) else { return false };
-        self.seen.fetch_add(1, Ordering::Relaxed) + 1 == point.times.get()
+        self.observations.fetch_add(1, Ordering::Relaxed) + 1 == point.times.get()
     }
 }
 

@@ -22,7 +22,7 @@ pub enum Error {
         source: Box<kube::Error>,
     },
     /// The API server did not answer in time.
-    #[error("{call}: no answer from the API server within {} s; the operator will retry", .after.as_secs())]
+    #[error("{call}: no response from the API server within {} s; the operator will retry", .after.as_secs())]
     Timeout {
         /// The request.
         call: &'static str,

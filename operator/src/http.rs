@@ -28,7 +28,7 @@ pub struct Shown {
 /// Fails if the socket does.
 pub async fn serve(listener: TcpListener, shown: Shown) -> io::Result<()> {
     let routes = Router::new()
-        // An answer proves that the runtime makes progress. If the API server is out of reach, the election ends the
+        // A response proves that the runtime makes progress. If the API server is out of reach, the election ends the
         // process.
         .route("/livez", get(async || "live\n"))
         .route("/readyz", get(readyz))

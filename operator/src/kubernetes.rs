@@ -11,7 +11,7 @@ use crate::lease::Claim;
 use crate::objects::{Platform, names};
 
 /// Timeout of a call.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects to the Kubernetes cluster in which this process runs, or to the one that `KUBECONFIG` names.
 ///
@@ -128,8 +128,8 @@ pub async fn within<T>(
     call: &'static str,
     request: impl Future<Output = kube::Result<T>>,
 ) -> Result<T, Error> {
-    match timeout(PATIENCE, request).await {
+    match timeout(TIMEOUT, request).await {
         Ok(result) => result.map_err(|error| Error::api(call, error)),
-        Err(_) => Err(Error::Timeout { call, after: PATIENCE }),
+        Err(_) => Err(Error::Timeout { call, after: TIMEOUT }),
     }
 }

@@ -17,7 +17,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::live::{Live, MANAGER, Object, described};
 use crate::objects::{self, labels, names, repair};
-use crate::observe::Seen;
+use crate::observe::Observations;
 
 /// The field manager for the labels of pods and of their templates.
 const LABELLING_MANAGER: &str = "kvcluster-operator-labels";
@@ -36,15 +36,20 @@ impl Maintainer<'_> {
     ///
     /// # Errors
     /// Returns the first error: the lease is not held, or the API server refuses or cannot be reached.
-    pub async fn run(self, seen: &Seen, plan: &Plan, contests: &mut Contests) -> Result<(), Error> {
+    pub async fn run(
+        self,
+        observations: &Observations,
+        plan: &Plan,
+        contests: &mut Contests,
+    ) -> Result<(), Error> {
         let mut kept = self.service(objects::peer_service(self.live.cluster), contests).await;
         kept = kept.and(self.service(objects::client_service(self.live.cluster), contests).await);
         kept = kept.and(self.region_services(contests).await);
-        for job in seen.jobs.iter().flatten() {
+        for job in observations.jobs.iter().flatten() {
             kept = kept.and(unless_race(job.certify(self.live).await));
         }
-        for (node, sight) in &seen.members {
-            if let Some(set) = &sight.set {
+        for (node, observation) in &observations.members {
+            if let Some(set) = &observation.set {
                 kept = kept.and(self.owner(set).await);
                 kept = kept.and(self.template_labels(set, plan.roles.get(node).copied()).await);
             }
@@ -53,8 +58,8 @@ impl Maintainer<'_> {
             return kept;
         }
         kept = kept.and(self.budget(plan, contests).await);
-        for (node, sight) in &seen.members {
-            if let Some(pod) = &sight.pod {
+        for (node, observation) in &observations.members {
+            if let Some(pod) = &observation.pod {
                 kept = kept.and(self.pod_labels(pod, *node, plan).await);
             }
         }

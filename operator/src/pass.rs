@@ -8,7 +8,7 @@ use kube::api::Api;
 use kube::core::error_boundary::InvalidObject;
 use kube::runtime::controller::Action as Next;
 use kube::{Resource, ResourceExt};
-use operator_plan::{Action, Contested, Doubt, Plan, Step, Uid, Version};
+use operator_plan::{Action, Contested, Plan, Precondition, Step, Uid, Version};
 
 use crate::act::Act;
 use crate::api::{KvCluster, KvClusterStatus, SecurityStatus};
@@ -22,7 +22,7 @@ use crate::maintain::Maintainer;
 use crate::memory::Memory;
 use crate::metrics::{ClusterKey, ClusterSample};
 use crate::objects::names;
-use crate::observe::Seen;
+use crate::observe::Observations;
 use crate::security::Security;
 use crate::status::{self, Source};
 use crate::volumes::Volumes;
@@ -51,26 +51,30 @@ impl Pass<'_> {
             Ok(cluster) => cluster.clone(),
             Err(unreadable) => return self.refuse(unreadable, memory).await,
         };
-        let seen = Seen::look(&self.context.kube, &self.context.caches, &cluster, memory).await;
-        let mut pass = operator_plan::Pass::new(version(&cluster), seen.observed(&cluster));
+        let observations =
+            Observations::gather(&self.context.kube, &self.context.caches, &cluster, memory).await;
+        let mut pass = operator_plan::Pass::new(version(&cluster), observations.observed(&cluster));
         let (mut not_kept, mut security) = (None, None);
         loop {
             match pass.next(&mut memory.passes, clock::now()) {
-                Step::Read => cluster = self.read_again(&seen, &mut pass).await?,
-                Step::Confirm(doubts) => self.confirm(&cluster, &seen, &pass, &doubts).await?,
+                Step::Read => cluster = self.read_again(&observations, &mut pass).await?,
+                Step::Confirm(preconditions) => {
+                    self.confirm(&cluster, &observations, &pass, &preconditions).await?
+                }
                 Step::Maintain => {
-                    not_kept = self.maintain(&cluster, &seen, &mut pass, memory).await;
-                    security = self.secure(&cluster, &seen, &mut pass, memory).await;
+                    not_kept = self.maintain(&cluster, &observations, &mut pass, memory).await;
+                    security = self.secure(&cluster, &observations, &mut pass, memory).await;
                 }
                 Step::Record => {
-                    cluster = self.record(cluster, &seen, security.as_ref(), &mut pass, memory).await?
+                    cluster =
+                        self.record(cluster, &observations, security.as_ref(), &mut pass, memory).await?
                 }
                 Step::Act(action) => {
-                    self.act(&cluster, &seen, pass.plan(), &action, not_kept.take()).await?;
+                    self.act(&cluster, &observations, pass.plan(), &action, not_kept.take()).await?;
                     pass.acted(&mut memory.passes, clock::now());
                 }
                 Step::Yield(what) => return Err(contested(&cluster, what)),
-                Step::Rest => self.rest(&cluster, &seen, &pass, memory, not_kept.take()).await?,
+                Step::Rest => self.rest(&cluster, &observations, &pass, memory, not_kept.take()).await?,
                 Step::End(due) => {
                     self.context.metrics.clusters().passed(self.key);
                     let is_attentive = clock::now() < memory.attentive_until;
@@ -92,10 +96,14 @@ impl Pass<'_> {
     }
 
     /// Reads the current KvCluster from the API server.
-    async fn read_again(self, seen: &Seen, pass: &mut operator_plan::Pass) -> Result<KvCluster, Error> {
+    async fn read_again(
+        self,
+        observations: &Observations,
+        pass: &mut operator_plan::Pass,
+    ) -> Result<KvCluster, Error> {
         let clusters: Api<KvCluster> = Api::namespaced(self.context.kube.client(), &self.key.namespace);
         let live = self.context.kube.read("read KvCluster", clusters.get_opt(&self.key.name)).await?;
-        let is_same = pass.read(live.as_ref().map(|live| (version(live), seen.observed(live))));
+        let is_same = pass.read(live.as_ref().map(|live| (version(live), observations.observed(live))));
         live.filter(|_| is_same).ok_or_else(|| Error::Outdated { what: format!("KvCluster {}", self.key) })
     }
 
@@ -103,12 +111,12 @@ impl Pass<'_> {
     async fn confirm(
         self,
         cluster: &KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         pass: &operator_plan::Pass,
-        doubts: &[Doubt],
+        preconditions: &[Precondition],
     ) -> Result<(), Error> {
         let live = Live { kube: &self.context.kube, cluster };
-        Act { live, seen }.confirm(pass.observed(), doubts).await
+        Act { live, observations }.confirm(pass.observed(), preconditions).await
     }
 
     /// Maintains Services, labels and owners before the status is written, so that clients are admitted before anybody
@@ -116,16 +124,16 @@ impl Pass<'_> {
     async fn maintain(
         self,
         cluster: &KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Option<Error> {
         let Context { kube, caches, events, metrics, .. } = self.context;
         let live = Live { kube, cluster };
-        let mut kept = Volumes { live }.own(seen, pass, &mut memory.passes, events).await;
+        let mut kept = Volumes { live }.own(observations, pass, &mut memory.passes, events).await;
         let maintainer = Maintainer { live, caches };
         if pass.may_change_objects() {
-            kept = kept.and(maintainer.run(seen, pass.plan(), &mut memory.passes.contests).await);
+            kept = kept.and(maintainer.run(observations, pass.plan(), &mut memory.passes.contests).await);
         }
         let misled = if kept.is_err() || cluster.spec.paused { maintainer.misleads().await } else { None };
         pass.maintained(kept.as_ref().err().map(ToString::to_string), misled);
@@ -142,13 +150,13 @@ impl Pass<'_> {
     async fn secure(
         self,
         cluster: &KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Option<SecurityStatus> {
         let Context { kube, caches, events, .. } = self.context;
         let live = Live { kube, cluster };
-        let mut outcome = Security { live, seen, events }.run(&mut memory.issuer).await;
+        let mut outcome = Security { live, observations, events }.run(&mut memory.issuer).await;
         if pass.may_change_objects() {
             let kept = Maintainer { live, caches }.gateways(&mut memory.passes.contests).await;
             let failed = |error: Error| Some(Waiting { why: error.to_string(), is_moving: error.is_race() });
@@ -168,14 +176,15 @@ impl Pass<'_> {
     async fn record(
         self,
         cluster: KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         security: Option<&SecurityStatus>,
         pass: &mut operator_plan::Pass,
         memory: &mut Memory,
     ) -> Result<KvCluster, Error> {
         let Context { kube, metrics, .. } = self.context;
-        let recorded = pass.record(seen.serves(), rand::random());
-        let source = Source { cluster: &cluster, seen, plan: pass.plan(), recorded: &recorded, security };
+        let recorded = pass.record(observations.serves(), rand::random());
+        let source =
+            Source { cluster: &cluster, observations, plan: pass.plan(), recorded: &recorded, security };
         let wanted = status::build(source, Timestamp::now());
         let before = cluster.status.clone().unwrap_or_default();
         metrics.clusters().set(self.key.clone(), sample(&cluster, &wanted, pass.plan()));
@@ -193,7 +202,7 @@ impl Pass<'_> {
     async fn act(
         self,
         cluster: &KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         plan: &Plan,
         action: &Action,
         not_kept: Option<Error>,
@@ -208,7 +217,7 @@ impl Pass<'_> {
             tracing::warn!(%error, kind, "some objects could not be maintained; continuing with the action");
         }
         tracing::info!(action = action.name(), why, "acts");
-        Act { live: Live { kube, cluster }, seen }.perform(action).await?;
+        Act { live: Live { kube, cluster }, observations }.perform(action).await?;
         metrics.acted(action.name());
         crash.performed(action.name());
         events.normal(&cluster.object_ref(&()), &camel_case(action.name()), &why).await;
@@ -220,14 +229,14 @@ impl Pass<'_> {
     async fn rest(
         self,
         cluster: &KvCluster,
-        seen: &Seen,
+        observations: &Observations,
         pass: &operator_plan::Pass,
         memory: &mut Memory,
         not_kept: Option<Error>,
     ) -> Result<(), Error> {
         let Context { kube, events, .. } = self.context;
         let volumes = Volumes { live: Live { kube, cluster } };
-        let resized = volumes.resize(seen, pass, &mut memory.passes, events).await;
+        let resized = volumes.resize(observations, pass, &mut memory.passes, events).await;
         not_kept.map_or(resized, Err)
     }
 

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::events::Events;
 use crate::live::Live;
 use crate::objects::{claim, labels};
-use crate::observe::Seen;
+use crate::observe::Observations;
 
 /// The field manager for the fields of claims that follow the spec.
 const MANAGER: &str = "kvcluster-operator-volumes";
@@ -44,13 +44,13 @@ impl Volumes<'_> {
     /// Fails if some owners are wrong: the lease is not held, or the API server refuses or cannot be reached.
     pub async fn own(
         self,
-        seen: &Seen,
+        observations: &Observations,
         pass: &Pass,
         memory: &mut Memory,
         events: &Events,
     ) -> Result<(), Error> {
         let cluster = self.live.cluster;
-        let cached = seen.members.values().filter_map(|sight| sight.claim.as_deref());
+        let cached = observations.members.values().filter_map(|observation| observation.claim.as_deref());
         if !pass.checks_owners(cached.map(claim::owners), memory) {
             return Ok(());
         }
@@ -81,7 +81,7 @@ impl Volumes<'_> {
     /// Fails if the lease is not held or the API server cannot be reached.
     pub async fn resize(
         self,
-        seen: &Seen,
+        observations: &Observations,
         pass: &Pass,
         memory: &mut Memory,
         events: &Events,
@@ -89,8 +89,10 @@ impl Volumes<'_> {
         let cluster = self.live.cluster;
         let mut resized = Ok(());
         for resize in pass.resizes(memory, clock::now()) {
-            let sight = seen.members.get(&resize.node);
-            let Some(live) = sight.and_then(|sight| sight.claim.as_deref()) else { continue };
+            let observation = observations.members.get(&resize.node);
+            let Some(live) = observation.and_then(|observation| observation.claim.as_deref()) else {
+                continue;
+            };
             let patch = claim::resizing(cluster, live, resize.size);
             match self.change("resize PersistentVolumeClaim", live, patch).await {
                 Ok(()) => memory.volumes.accepted(&resize),

@@ -313,7 +313,7 @@ fn every_condition_has_a_runbook() {
         retained_volumes: None,
         replace_after_millis: None,
         template: Template(String::new()),
-        founding: operator_plan::FoundingSpec::default(),
+        recovery: operator_plan::RecoverySpec::default(),
     };
     let recorded = Recorded::default();
     let observed = Observed {

@@ -732,8 +732,7 @@ fn a_pod_that_was_made_from_a_changed_template_is_known_after_that_was_put_right
     edits::note(&mut live, None, Timestamp::from_second(1_000).unwrap());
     live.spec.as_mut().unwrap().template.spec.as_mut().unwrap().containers[0].image = Some("other".into());
     live.metadata.generation = Some(2);
-    let status =
-        |seen: i64| json!({ "replicas": 1, "observedGeneration": seen, "updateRevision": "kv-m1-b" });
+    let status = |observations: i64| json!({ "replicas": 1, "observedGeneration": observations, "updateRevision": "kv-m1-b" });
     live.status = serde_json::from_value(status(2)).unwrap();
     let pod = |revision: &str| {
         let labels = json!({ "controller-revision-hash": revision });

@@ -78,8 +78,8 @@ async fn get_policy(node: &mut Node) -> Result<GetPolicyResponse, Failure> {
 }
 
 async fn policy_of(node: &mut Node) -> Result<(Policy, SecurityStatus), Failure> {
-    let answer = get_policy(node).await?;
-    Ok((answer.policy.unwrap_or_default(), answer.status.unwrap_or_default()))
+    let response = get_policy(node).await?;
+    Ok((response.policy.unwrap_or_default(), response.status.unwrap_or_default()))
 }
 
 async fn explain(

@@ -13,7 +13,7 @@ use crate::output::{Format, Object, print};
 use crate::retry::while_unavailable;
 
 /// A node and its status.
-struct Seen {
+struct Candidate {
     endpoint: String,
     node: Node,
     status: NodeStatusResponse,
@@ -23,11 +23,11 @@ struct Seen {
 /// them leads.
 pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) -> Result<(), Failure> {
     let begun = Instant::now();
-    let (cluster_id, mut seen) = loop {
-        let mut seen = look(endpoints, dialer).await?;
-        let request = plan(&seen)?;
-        match begin(&mut seen, &request).await {
-            Ok(()) => break (request.cluster_id, seen),
+    let (cluster_id, mut candidates) = loop {
+        let mut candidates = look(endpoints, dialer).await?;
+        let request = plan(&candidates)?;
+        match begin(&mut candidates, &request).await {
+            Ok(()) => break (request.cluster_id, candidates),
             // The same command may run on several machines at once. One of them is first, and the others try again.
             Err(Refused { again, .. })
                 if begun.elapsed() < dialer.timeout
@@ -38,7 +38,7 @@ pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) ->
             Err(Refused { failure, .. }) => return Err(failure),
         }
     };
-    let leads = while_unavailable(dialer.timeout, async || leads(&mut seen).await).await;
+    let leads = while_unavailable(dialer.timeout, async || leads(&mut candidates).await).await;
     leads.map_err(|failure| {
         let what = format!("cluster {cluster_id} was created, but has no leader yet");
         Failure::Unknown(format!("{what}: {failure}. `kvctl admin status` shows what each node knows"))
@@ -48,20 +48,20 @@ pub async fn bootstrap(endpoints: &[String], dialer: &Dialer, format: Format) ->
     Ok(())
 }
 
-async fn look(endpoints: &[String], dialer: &Dialer) -> Result<Vec<Seen>, Failure> {
-    let mut seen = Vec::new();
+async fn look(endpoints: &[String], dialer: &Dialer) -> Result<Vec<Candidate>, Failure> {
+    let mut candidates = Vec::new();
     for endpoint in endpoints {
         let (node, status) = Node::reach(endpoint, dialer).await?;
-        seen.push(Seen { endpoint: endpoint.clone(), node, status });
+        candidates.push(Candidate { endpoint: endpoint.clone(), node, status });
     }
-    Ok(seen)
+    Ok(candidates)
 }
 
 /// Prepares the request for all nodes. Refuses to create a second cluster if some of them already belong to one that
 /// started on other disks.
-fn plan(seen: &[Seen]) -> Result<BootstrapRequest, Failure> {
+fn plan(candidates: &[Candidate]) -> Result<BootstrapRequest, Failure> {
     let mut disks = BTreeMap::new();
-    for Seen { endpoint, status, .. } in seen {
+    for Candidate { endpoint, status, .. } in candidates {
         if let Some(other) = disks.insert(&status.disk_id, endpoint) {
             return Err(Failure::Usage(format!(
                 "{other} and {endpoint} have the same disk id: they are the same node, or their data folders are \
@@ -69,15 +69,18 @@ fn plan(seen: &[Seen]) -> Result<BootstrapRequest, Failure> {
             )));
         }
     }
-    if let Some(Seen { endpoint, status, .. }) = seen.iter().find(|of| of.status.removed) {
+    if let Some(Candidate { endpoint, status, .. }) = candidates.iter().find(|of| of.status.removed) {
         return Err(super::belongs(endpoint, status, status));
     }
-    let Some(member) = seen.iter().find(|of| !of.status.cluster_id.is_empty()) else {
-        return Ok(BootstrapRequest { cluster_id: backup::random_id(), voters: voters(seen, |at, _| at) });
+    let Some(member) = candidates.iter().find(|of| !of.status.cluster_id.is_empty()) else {
+        return Ok(BootstrapRequest {
+            cluster_id: backup::random_id(),
+            voters: voters(candidates, |at, _| at),
+        });
     };
     let cluster_id = &member.status.cluster_id;
     if let Some(other) =
-        seen.iter().find(|of| !of.status.cluster_id.is_empty() && of.status.cluster_id != *cluster_id)
+        candidates.iter().find(|of| !of.status.cluster_id.is_empty() && of.status.cluster_id != *cluster_id)
     {
         return Err(Failure::Refused(format!(
             "{} belongs to cluster {cluster_id}, but {} belongs to cluster {}: keep one of them, delete the data \
@@ -86,16 +89,19 @@ fn plan(seen: &[Seen]) -> Result<BootstrapRequest, Failure> {
         )));
     }
     let first = first_voters(&member.status);
-    let is_first = |of: &Seen| first.values().any(|disk| *disk == of.status.disk_id);
+    let is_first = |of: &Candidate| first.values().any(|disk| *disk == of.status.disk_id);
     if first.is_empty() && member.status.members.is_empty() {
         // An earlier call was interrupted: the node has the id of the cluster, but no data yet.
-        return Ok(BootstrapRequest { cluster_id: cluster_id.clone(), voters: voters(seen, |at, _| at) });
+        return Ok(BootstrapRequest {
+            cluster_id: cluster_id.clone(),
+            voters: voters(candidates, |at, _| at),
+        });
     }
-    if first.len() == seen.len() && seen.iter().all(is_first) {
+    if first.len() == candidates.len() && candidates.iter().all(is_first) {
         let id_of = |_, disk: &str| first.iter().find(|(_, of)| *of == disk).map_or(0, |(node, _)| *node);
-        return Ok(BootstrapRequest { cluster_id: cluster_id.clone(), voters: voters(seen, id_of) });
+        return Ok(BootstrapRequest { cluster_id: cluster_id.clone(), voters: voters(candidates, id_of) });
     }
-    let empty = seen.iter().filter(|of| of.status.cluster_id.is_empty());
+    let empty = candidates.iter().filter(|of| of.status.cluster_id.is_empty());
     let commands: Vec<_> = empty
         .map(|of| format!("`kvctl admin add {} --admin-endpoint {}`", of.endpoint, member.endpoint))
         .collect();
@@ -119,13 +125,13 @@ fn first_voters(status: &NodeStatusResponse) -> BTreeMap<u64, String> {
     BTreeMap::new()
 }
 
-fn voters(seen: &[Seen], id: impl Fn(u64, &str) -> u64) -> Vec<FirstVoter> {
-    let voter = |(at, Seen { endpoint, status, .. }): (u64, &Seen)| FirstVoter {
+fn voters(candidates: &[Candidate], id: impl Fn(u64, &str) -> u64) -> Vec<FirstVoter> {
+    let voter = |(at, Candidate { endpoint, status, .. }): (u64, &Candidate)| FirstVoter {
         node: id(at, &status.disk_id),
         disk_id: status.disk_id.clone(),
-        peer_address: if seen.len() == 1 { String::new() } else { peer_address(endpoint, status) },
+        peer_address: if candidates.len() == 1 { String::new() } else { peer_address(endpoint, status) },
     };
-    (1..).zip(seen).map(voter).collect()
+    (1..).zip(candidates).map(voter).collect()
 }
 
 /// Returns the address at which the other nodes reach this one. A loopback address would lead each of them to itself.
@@ -144,8 +150,8 @@ struct Refused {
 /// Sends the request to all nodes. Those that already belong to a cluster come first, because they know whether it is
 /// the same one.
 #[expect(clippy::result_large_err, reason = "a copy costs nothing next to a call to a node")]
-async fn begin(seen: &mut [Seen], request: &BootstrapRequest) -> Result<(), Refused> {
-    let mut nodes: Vec<_> = seen.iter_mut().collect();
+async fn begin(candidates: &mut [Candidate], request: &BootstrapRequest) -> Result<(), Refused> {
+    let mut nodes: Vec<_> = candidates.iter_mut().collect();
     nodes.sort_by_key(|of| of.status.cluster_id.is_empty());
     for (of, begun) in nodes.into_iter().zip(0..) {
         let Err(status) = of.node.admin.bootstrap(request.clone()).await else { continue };
@@ -164,14 +170,14 @@ async fn begin(seen: &mut [Seen], request: &BootstrapRequest) -> Result<(), Refu
 
 /// Returns true if a node now belongs to another cluster than the requested one, or is about to create one.
 async fn others_began(endpoints: &[String], dialer: &Dialer, request: &BootstrapRequest) -> bool {
-    let Ok(seen) = look(endpoints, dialer).await else { return false };
+    let Ok(candidates) = look(endpoints, dialer).await else { return false };
     let is_other = |id: &String| !id.is_empty() && *id != request.cluster_id;
-    seen.iter().any(|of| is_other(&of.status.cluster_id) || is_other(&of.status.begins))
+    candidates.iter().any(|of| is_other(&of.status.cluster_id) || is_other(&of.status.begins))
 }
 
-async fn leads(seen: &mut [Seen]) -> Result<(), Failure> {
+async fn leads(candidates: &mut [Candidate]) -> Result<(), Failure> {
     let mut why = "no node answers".to_owned();
-    for Seen { endpoint, node, .. } in seen {
+    for Candidate { endpoint, node, .. } in candidates {
         match node.status().await {
             Ok(status) if status.state() == NodeState::Leader && status.ready => return Ok(()),
             Ok(status) => why = format!("{endpoint} is not ready: {}", status.not_ready_reason),

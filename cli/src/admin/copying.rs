@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::wait::PERIOD;
 
-/// A copy shows no progress while it waits for its turn or is installed, so it gets this many times the patience.
+/// A copy shows no progress while it waits for its turn or is installed, so it gets this many times the timeout.
 const COPY_FACTOR: u32 = 4;
 
 /// What the members say about their transfers.
@@ -27,8 +27,8 @@ impl Transfers {
     pub async fn ask(leader: &NodeStatusResponse, dialer: &Dialer) -> Self {
         let ask =
             async |address: &str| timeout(PERIOD, Node::new(address, dialer).ok()?.status()).await.ok()?.ok();
-        let answers = join_all(leader.members.iter().map(|member| ask(&member.peer_address))).await;
-        let members = || answers.iter().flatten();
+        let responses = join_all(leader.members.iter().map(|member| ask(&member.peer_address))).await;
+        let members = || responses.iter().flatten();
         let failed = members().find(|member| !member.snapshot_failure.is_empty());
         Self {
             bytes: members().map(|member| member.snapshot_bytes).fold(0, u64::saturating_add),
@@ -88,13 +88,13 @@ impl Copying {
     }
 
     /// Returns why waiting is of no use, if nothing has advanced for too long.
-    pub fn stall(&self, patience: Duration, now: Instant) -> Option<String> {
-        let patience = if self.is_moving { patience.saturating_mul(COPY_FACTOR) } else { patience };
-        (now.duration_since(self.advanced) >= patience).then(|| match self.is_blocked && !self.is_moving {
+    pub fn stall(&self, timeout: Duration, now: Instant) -> Option<String> {
+        let timeout = if self.is_moving { timeout.saturating_mul(COPY_FACTOR) } else { timeout };
+        (now.duration_since(self.advanced) >= timeout).then(|| match self.is_blocked && !self.is_moving {
             true => "no other node can take its ranges: add a node, or check that all are up and have room"
                 .to_owned(),
             false => {
-                self.explain(format!("no range has moved for {} s (see `kvctl ranges`)", patience.as_secs()))
+                self.explain(format!("no range has moved for {} s (see `kvctl ranges`)", timeout.as_secs()))
             }
         })
     }
@@ -106,17 +106,17 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(15);
+    const TIMEOUT: Duration = Duration::from_secs(15);
 
-    /// Returns the verdict after each of some looks, which are `PATIENCE` apart.
+    /// Returns the verdict after each of some looks, which are `TIMEOUT` apart.
     fn verdicts(blocked: u32, reason: Reason, arrived: &[u64]) -> Vec<Option<String>> {
         let moves = vec![RangeMove { reason: reason.into(), ..RangeMove::default() }];
         let placement = Placement { blocked, moves, ..Placement::default() };
         let (mut copying, mut now) = (Copying::new(), Instant::now());
         let verdict = |&bytes| {
-            now += PATIENCE;
+            now += TIMEOUT;
             copying.look(2, &placement, Transfers { bytes, failure: Some("no room".to_owned()) }, now);
-            copying.stall(PATIENCE, now)
+            copying.stall(TIMEOUT, now)
         };
         arrived.iter().map(verdict).collect()
     }

@@ -9,7 +9,7 @@ use proto::admin::v1::{DrainNodeRequest, MemberRole, NodeStatusResponse};
 use tokio::time::sleep;
 
 use super::emptying::{Emptying, shortage};
-use super::wait::{PATIENCE, PERIOD};
+use super::wait::{PERIOD, SILENCE_TIMEOUT};
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, tell};
 use crate::placement::{drain_of, is_leaving, is_split, require_member};
@@ -84,7 +84,7 @@ async fn order(nodes: &Nodes<'_>, request: DrainNodeRequest) -> Result<(), Failu
 /// Calls a removal off until it stays so. The leader goes on with a call for some seconds after its caller has left.
 async fn outlast_removal(nodes: &Nodes<'_>, node: u64) -> Result<(), Failure> {
     let begun = Instant::now();
-    while begun.elapsed() < PATIENCE {
+    while begun.elapsed() < SILENCE_TIMEOUT {
         sleep(PERIOD).await;
         let status = nodes.leader().await.map_err(Failure::from).map_err(|failure| {
             Failure::Unknown(format!("the removal may go on: repeat the command ({failure})"))
@@ -123,9 +123,9 @@ async fn until_empty(
     node: u64,
     mut shortage: Option<String>,
 ) -> Result<(), Failure> {
-    let (mut emptying, patience) = (Emptying::new(node, format), dialer.timeout.max(PATIENCE));
+    let (mut emptying, timeout) = (Emptying::new(node, format), dialer.timeout.max(SILENCE_TIMEOUT));
     loop {
-        let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
+        let found = leader_within(timeout, endpoints, dialer).await.map_err(Failure::from);
         let (_, status) = found.map_err(|failure| unfinished(node, failure))?;
         if emptying.look(&status, dialer).await {
             return Ok(());
@@ -134,7 +134,7 @@ async fn until_empty(
         if status.placement.is_some() && drain_of(&status, node).is_none() {
             return Err(Failure::Unknown(format!("node {node} is not empty: its drain was called off")));
         }
-        if let Some(why) = shortage.take().or_else(|| emptying.stall(patience)) {
+        if let Some(why) = shortage.take().or_else(|| emptying.stall(timeout)) {
             return Err(unfinished(node, why));
         }
         sleep(PERIOD).await;

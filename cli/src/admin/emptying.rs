@@ -42,8 +42,8 @@ impl Emptying {
     }
 
     /// Returns why waiting is of no use, if nothing has moved for too long.
-    pub fn stall(&self, patience: Duration) -> Option<String> {
-        self.copying.stall(patience, Instant::now())
+    pub fn stall(&self, timeout: Duration) -> Option<String> {
+        self.copying.stall(timeout, Instant::now())
     }
 }
 

@@ -114,16 +114,16 @@ pub async fn run(args: AdminArgs, dialer: &Dialer, format: Format) -> Result<Exi
                 )));
             }
             let request = MemberRequest { planned_on: status.configuration_at, node };
-            let answer = leader.admin.promote(request).await.map_err(change_failure)?.into_inner();
-            changed(format, &answer, node, "is a voter")?;
+            let response = leader.admin.promote(request).await.map_err(change_failure)?.into_inner();
+            changed(format, &response, node, "is a voter")?;
             warn_of_risks(&endpoints, dialer).await;
         }
         AdminCommand::Demote { node } => {
             let (mut leader, status) = leader(&endpoints, dialer).await?;
             warn_of_fewer_copies(&status, node);
             let request = MemberRequest { planned_on: status.configuration_at, node };
-            let answer = leader.admin.demote(request).await.map_err(change_failure)?.into_inner();
-            changed(format, &answer, node, "is a learner")?;
+            let response = leader.admin.demote(request).await.map_err(change_failure)?.into_inner();
+            changed(format, &response, node, "is a learner")?;
             warn_of_risks(&endpoints, dialer).await;
         }
         AdminCommand::Drain(drain) => drain.run(&endpoints, dialer, format).await?,
@@ -190,13 +190,13 @@ async fn add(
         boot_counter: new.boot_counter,
         peer_address: new_node.to_owned(),
     };
-    let answer = leader.admin.add_learner(request).await.map_err(change_failure)?.into_inner();
-    if !wait || !answer.error.is_empty() {
-        return changed(format, &answer, node, "is a learner; promote it when it has caught up");
+    let response = leader.admin.add_learner(request).await.map_err(change_failure)?.into_inner();
+    if !wait || !response.error.is_empty() {
+        return changed(format, &response, node, "is a learner; promote it when it has caught up");
     }
     wait::until_caught_up(endpoints, dialer, format, &mut member, node).await?;
     repairs::until_repaired(endpoints, dialer, format, node).await?;
-    changed(format, &answer, node, "has caught up")
+    changed(format, &response, node, "has caught up")
 }
 
 /// Returns the error for a node whose disk belongs or belonged to a cluster. Such a disk can never join another one, so
@@ -221,11 +221,11 @@ fn belongs(endpoint: &str, new: &NodeStatusResponse, leader: &NodeStatusResponse
 }
 
 /// Prints the result of a change, or returns why it was not made.
-fn changed(format: Format, answer: &ChangeResponse, node: u64, what: &str) -> Result<(), Failure> {
-    if !answer.error.is_empty() {
-        return Err(Failure::Refused(answer.error.clone()));
+fn changed(format: Format, response: &ChangeResponse, node: u64, what: &str) -> Result<(), Failure> {
+    if !response.error.is_empty() {
+        return Err(Failure::Refused(response.error.clone()));
     }
-    print(format, Object::default().with("node", node).with("committed", answer.committed), || {
+    print(format, Object::default().with("node", node).with("committed", response.committed), || {
         format!("node {node} {what}")
     })?;
     Ok(())

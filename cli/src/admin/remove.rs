@@ -16,7 +16,7 @@ use tonic::{Response, Status};
 
 use super::changed;
 use super::emptying::{Emptying, shortage};
-use super::wait::PATIENCE;
+use super::wait::SILENCE_TIMEOUT;
 use crate::failure::{Failure, change_failure};
 use crate::output::{Format, tell};
 use crate::placement::{drain_of, is_live, is_split, warn_of_fewer_copies};
@@ -52,8 +52,8 @@ impl Remove {
             status.members.iter().filter(|member| member.node != node && !member.peer_address.is_empty());
         let endpoints: Vec<_> =
             endpoints.iter().chain(others.map(|member| &member.peer_address)).cloned().collect();
-        let answer = self.finish(asked, status, &endpoints, dialer, format).await?;
-        changed(format, &answer, node, "is removed")?;
+        let response = self.finish(asked, status, &endpoints, dialer, format).await?;
+        changed(format, &response, node, "is removed")?;
         warn_of_risks(&endpoints, dialer).await;
         Ok(())
     }
@@ -70,19 +70,19 @@ impl Remove {
         let node = self.node;
         let was = role(&status, node);
         let takes_steps = was.is_some() && is_split(&status);
-        let (mut emptying, patience) = (Emptying::new(node, format), dialer.timeout.max(PATIENCE));
+        let (mut emptying, timeout) = (Emptying::new(node, format), dialer.timeout.max(SILENCE_TIMEOUT));
         let (mut has_begun, mut is_announced) = (false, format.json);
         loop {
             let (is_final, failure) = match self.call(&mut asked, &status).await {
-                Ok(answer) if answer.error.is_empty() => return Ok(answer),
-                Ok(answer) => (false, Failure::Refused(answer.error)),
+                Ok(response) if response.error.is_empty() => return Ok(response),
+                Ok(response) => (false, Failure::Refused(response.error)),
                 Err(status) => judge(status),
             };
             if !takes_steps {
                 return Err(failure);
             }
             sleep(PAUSE).await;
-            let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
+            let found = leader_within(timeout, endpoints, dialer).await.map_err(Failure::from);
             (asked, status) = found.map_err(|failure| unfinished(node, failure))?;
             let (is, is_leaving) = (role(&status, node), drain_of(&status, node).is_some());
             if is.is_none() && status.configuration_committed {
@@ -96,7 +96,7 @@ impl Remove {
                 announce(&status, node);
             }
             emptying.look(&status, dialer).await;
-            if let Some(why) = emptying.stall(patience) {
+            if let Some(why) = emptying.stall(timeout) {
                 return Err(if has_begun { unfinished(node, format!("{why} ({failure})")) } else { failure });
             }
         }
@@ -126,7 +126,7 @@ impl Remove {
 
     async fn call(&self, leader: &mut Node, status: &NodeStatusResponse) -> Result<ChangeResponse, Status> {
         let (&Self { node, gone, accept_data_loss }, planned_on) = (self, status.configuration_at);
-        let answer = if gone {
+        let response = if gone {
             let changes = vec![Change { kind: Some(change::Kind::Remove(node)) }];
             leader
                 .admin
@@ -135,7 +135,7 @@ impl Remove {
         } else {
             leader.admin.remove(MemberRequest { planned_on, node }).await
         };
-        answer.map(Response::into_inner)
+        response.map(Response::into_inner)
     }
 }
 

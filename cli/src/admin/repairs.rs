@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::copying::{Copying, Transfers};
 use super::display::{Display, Progress, Task};
-use super::wait::{PATIENCE, PERIOD};
+use super::wait::{PERIOD, SILENCE_TIMEOUT};
 use crate::failure::Failure;
 use crate::output::{Format, ids};
 use crate::placement::{drain_of, is_live, is_split};
@@ -22,11 +22,11 @@ pub async fn until_repaired(
     node: u64,
 ) -> Result<(), Failure> {
     let (mut display, mut copying) = (Display::new(node, format), Copying::new());
-    let (patience, mut most) = (dialer.timeout.max(PATIENCE), 0);
+    let (timeout, mut most) = (dialer.timeout.max(SILENCE_TIMEOUT), 0);
     let unfinished =
         |why| Failure::Unknown(format!("node {node} was added, but ranges still lack copies: {why}"));
     loop {
-        let found = leader_within(patience, endpoints, dialer).await.map_err(Failure::from);
+        let found = leader_within(timeout, endpoints, dialer).await.map_err(Failure::from);
         let (_, leader) = found.map_err(|failure| unfinished(failure.to_string()))?;
         if !is_split(&leader) {
             return Ok(());
@@ -50,7 +50,7 @@ pub async fn until_repaired(
                 text,
             });
         }
-        if let Some(why) = copying.stall(patience, Instant::now()) {
+        if let Some(why) = copying.stall(timeout, Instant::now()) {
             return Err(unfinished(silent(&leader).unwrap_or(why)));
         }
         sleep(PERIOD).await;

@@ -14,7 +14,7 @@ use crate::retry::while_unavailable;
 /// The interval between looks at the member, which updates its figures every second.
 pub const PERIOD: Duration = Duration::from_secs(1);
 /// How long the member or the leader may be silent: longer than a restart or an election takes.
-pub const PATIENCE: Duration = Duration::from_secs(15);
+pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Waits until the member with this node id has caught up. It has been added already, so every error says so.
 pub async fn until_caught_up(
@@ -30,9 +30,10 @@ pub async fn until_caught_up(
             let (_, leader) = leader_now(endpoints, dialer).await?;
             remaining(node, &leader, &member.status().await?)
         };
-        let remaining = while_unavailable(dialer.timeout.max(PATIENCE), look).await.map_err(|failure| {
-            Failure::Unknown(format!("node {node} was added, but the wait for it has ended: {failure}"))
-        })?;
+        let remaining =
+            while_unavailable(dialer.timeout.max(SILENCE_TIMEOUT), look).await.map_err(|failure| {
+                Failure::Unknown(format!("node {node} was added, but the wait for it has ended: {failure}"))
+            })?;
         let Some(progress) = remaining else { return Ok(()) };
         display.show(&progress);
         sleep(PERIOD).await;

@@ -1,35 +1,36 @@
-//! Ends the bookmarks of a place.
+//! Ends the bookmarks of a destination.
 
 use backup::worker::{Cluster, bookmarks_named, bookmarks_of};
 use clap::Args as ClapArgs;
 
-use super::place::PlaceArgs;
 use super::source::Source;
+use crate::destination::DestinationArgs;
 use crate::failure::Failure;
 use crate::output::Object;
 
 #[derive(ClapArgs, Debug)]
 pub struct End {
     /// The bucket or the folder, as `kvctl admin status` shows it
-    place: String,
-    /// Instead, end the bookmarks of the other places with this path: those on other servers, and those that are gone
+    destination: String,
+    /// Instead, end the bookmarks of the other destinations with this path: those on other servers, and those that are
+    /// gone
     #[arg(long)]
     others: bool,
-    /// End the bookmarks of all places with this path
+    /// End the bookmarks of all destinations with this path
     #[arg(long, conflicts_with = "others")]
     all: bool,
 }
 
 impl End {
-    pub async fn run(&self, access: &PlaceArgs, source: &Source) -> Result<(Object, String), Failure> {
+    pub async fn run(&self, access: &DestinationArgs, source: &Source) -> Result<(Object, String), Failure> {
         let about = source.about().await?;
-        let storage = access.open(&self.place, false);
-        let name = storage.as_ref().map_or(self.place.as_str(), |storage| storage.name()).to_owned();
+        let storage = access.open(&self.destination, false);
+        let name = storage.as_ref().map_or(self.destination.as_str(), |storage| storage.name()).to_owned();
         let own = async { Ok::<_, Failure>(bookmarks_of(&about, &storage?).await?) };
         let named = bookmarks_named(&about, &name);
         let unknown = || {
             Failure::Usage(format!(
-                "no layers here tell which bookmarks with the path {name} are meant. Use --others where the place that \
+                "no backups here tell which bookmarks with the path {name} are meant. Use --others where the destination that \
                  stays can be read, or end them all with --all"
             ))
         };
@@ -39,7 +40,7 @@ impl End {
             let own = own.await?.ok_or_else(unknown)?;
             named.concat().into_iter().filter(|id| !own.contains(id)).collect()
         } else {
-            // The place may be gone, or its credentials.
+            // The destination may be gone, or its credentials.
             let only = (named.len() < 2).then(|| named.concat());
             own.await.ok().flatten().or(only).ok_or_else(unknown)?
         };

@@ -1,37 +1,37 @@
-//! Shows what a place holds.
+//! Shows what a destination holds.
 
 use backup::storage::Storage;
-use backup::{Branch, Catalog, Layer, Time};
+use backup::{Backup, Branch, Catalog, Time};
 use indicatif::HumanBytes;
 use serde_json::Value;
 
 use super::Stored;
-use super::place::warn_of_unreadable;
+use crate::destination::warn_of_unreadable;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print};
 
 /// How many of the newest intervals a summary has, so that it stays short.
 const INTERVALS: usize = 16;
 
-/// Describes a layer.
-pub fn layer(layer: &Layer) -> (Object, String) {
-    let kind = if layer.after.is_some() { "changes" } else { "base" };
-    let Layer { id, rows, stored_bytes: bytes, etcd_revision: revision, .. } = layer;
-    let time = Time(layer.wall_millis);
+/// Describes a backup.
+pub fn describe(backup: &Backup) -> (Object, String) {
+    let kind = if backup.after.is_some() { "changes" } else { "base" };
+    let Backup { id, rows, stored_bytes: bytes, etcd_revision: revision, .. } = backup;
+    let time = Time(backup.wall_millis);
     let etcd = revision.map(|revision| format!(", etcd revision {revision}")).unwrap_or_default();
     let object = Object::default()
         .with("kind", kind)
         .with("layer", id.as_str())
-        .with("cluster_id", layer.cluster_id.as_str())
+        .with("cluster_id", backup.cluster_id.as_str())
         .with("time", time.to_string())
-        .timestamp("timestamp", layer.timestamp)
+        .timestamp("timestamp", backup.timestamp)
         .with("rows", *rows)
         .with("stored_bytes", *bytes)
         .with("etcd_revision", *revision);
     (object, format!("{kind} {id} at {time}, rows: {rows}, {}{etcd}", HumanBytes(*bytes)))
 }
 
-fn verified(base: &Layer) -> Option<Time> {
+fn verified(base: &Backup) -> Option<Time> {
     base.verification
         .as_ref()
         .filter(|_| base.damage.is_none())
@@ -49,7 +49,7 @@ pub fn restorable(catalog: &Catalog, cluster: Option<&str>) -> (Object, String) 
     let latest = catalog.latest(cluster);
     // Not the highest time, which may be from a wrong clock.
     let verified =
-        branches.iter().flat_map(|branch| &branch.bases).rev().find_map(|base| verified(base.layer));
+        branches.iter().flat_map(|branch| &branch.bases).rev().find_map(|base| verified(base.backup));
     let object = Object::default()
         .with("restorable", Value::from_iter(newest.iter().map(interval)))
         .with("ambiguous", latest.is_err() && !branches.is_empty())
@@ -78,14 +78,14 @@ pub(super) async fn run(
         let (count, bytes) = (branch.changes().count(), branch.changes().map(|of| of.stored_bytes).sum());
         if !format.json {
             print(format, Object::default(), || {
-                format!("{branch}\n  layers of changes: {count}, {}", HumanBytes(bytes))
+                format!("{branch}\n  incremental backups: {count}, {}", HumanBytes(bytes))
             })?;
         }
         for base in &branch.bases {
-            let ((object, text), verified) = (layer(base.layer), verified(base.layer));
+            let ((object, text), verified) = (describe(base.backup), verified(base.backup));
             let note = verified.map(|time| format!(", verified {time}")).unwrap_or_default();
-            let note = base.layer.damage.as_ref().map_or(note, |damage| format!(", but {damage}"));
-            let object = object.with("damage", base.layer.damage.clone());
+            let note = base.backup.damage.as_ref().map_or(note, |damage| format!(", but {damage}"));
+            let object = object.with("damage", base.backup.damage.clone());
             print(format, object.with("verified", verified.map(|time| time.to_string())), || {
                 format!("  {text}{note}")
             })?;

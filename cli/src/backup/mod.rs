@@ -1,9 +1,7 @@
 //! Commands that take, list, verify and prune backups.
 
 mod end;
-pub mod etcd;
 mod list;
-pub mod place;
 mod retention;
 mod scratch;
 mod source;
@@ -15,11 +13,11 @@ use std::process::ExitCode;
 use clap::{Args as ClapArgs, Subcommand};
 
 use crate::connection::{Connection, Endpoints};
+use crate::destination::{self, DestinationArgs};
 use crate::failure::Failure;
 use crate::output::{Format, Summary};
 use crate::private::create_only_private_files;
 use crate::values;
-use place::PlaceArgs;
 use source::Source;
 
 const EXAMPLES: &str = "\
@@ -30,17 +28,17 @@ The first run takes a base, and each later one the changes since. Any moment in 
   kvctl backup s3://bucket/kv --continuous           take the changes every 10 s, until stopped
   kvctl backup verify s3://bucket/kv                 prove that the newest base can be restored
 
-Give each of them --key-file. A new place can only be begun without a key if you set --unencrypted.";
+Give each of them --key-file. A new destination can only be begun without a key if you set --unencrypted.";
 
 #[derive(ClapArgs, Debug)]
-#[command(subcommand_negates_reqs = true, after_help = format!("{EXAMPLES}\n\n{}", place::HELP))]
+#[command(subcommand_negates_reqs = true, after_help = format!("{EXAMPLES}\n\n{}", destination::HELP))]
 pub struct BackupArgs {
     #[command(flatten)]
     take: take::Take,
     #[command(flatten)]
     defaults: take::Defaults,
     #[command(flatten)]
-    access: PlaceArgs,
+    access: DestinationArgs,
     #[command(flatten)]
     pub endpoints: Endpoints,
     #[command(flatten)]
@@ -49,12 +47,12 @@ pub struct BackupArgs {
     command: Option<BackupCommand>,
 }
 
-/// The backups of a cluster in a place.
+/// The backups of a cluster in a destination.
 #[derive(ClapArgs, Debug)]
 struct Stored {
     /// The bucket or the folder
-    place: String,
-    /// The name or the id of the cluster, if the place has the backups of several
+    destination: String,
+    /// The name or the id of the cluster, if the destination has the backups of several
     #[arg(long, value_parser = values::name)]
     cluster: Option<String>,
 }
@@ -65,9 +63,9 @@ enum BackupCommand {
     List(Stored),
     /// Restore the newest base in two independent ways, and compare the keys
     Verify(verify::Verify),
-    /// Delete the layers of one cluster that are no longer needed
+    /// Delete the backups of one cluster that are no longer needed
     Prune(retention::Prune),
-    /// Stop keeping old versions in the cluster for the next backup to a place; that will be a base
+    /// Stop keeping old versions in the cluster for the next backup to a destination; that will be a base
     End(end::End),
 }
 
@@ -79,14 +77,16 @@ pub async fn run(args: BackupArgs, connection: &Connection, format: Format) -> R
         None => take.run(&defaults, &access, connection, &endpoints, format).await?,
         Some(_) if take != take::Take::default() => {
             return Err(Failure::Usage(
-                "put the place and the options after the name of the command".to_owned(),
+                "put the destination and the options after the name of the command".to_owned(),
             ));
         }
         Some(BackupCommand::List(stored)) => {
-            list::run(&access.open(&stored.place, false)?, &stored, format).await?
+            list::run(&access.open(&stored.destination, false)?, &stored, format).await?
         }
         Some(BackupCommand::Verify(verify)) => verify.run(&access).await?,
-        Some(BackupCommand::Prune(prune)) => prune.run(&access.open(&prune.stored.place, false)?).await?,
+        Some(BackupCommand::Prune(prune)) => {
+            prune.run(&access.open(&prune.stored.destination, false)?).await?
+        }
         Some(BackupCommand::End(end)) => {
             end.run(&access, &Source::connect(connection, &endpoints).await?).await?
         }

@@ -46,7 +46,7 @@ pub fn spelt(keep_for: Duration) -> String {
     }
 }
 
-/// Prunes, and says so if another schedule needs more. Returns how many layers were deleted.
+/// Prunes, and says so if another schedule needs more. Returns how many backups were deleted.
 pub async fn prune_and_tell(
     storage: &Storage,
     cluster_id: &str,
@@ -56,7 +56,7 @@ pub async fn prune_and_tell(
     if let Some(schedule) = kept_for {
         let time = schedule.keep_for_millis.map_or("ever".to_owned(), |of| spelt(Duration::from_millis(of)));
         tell(format!(
-            "warning: layers are kept for {time}, because the schedule {name:?} asked for that at {}. If it no longer \
+            "warning: backups are kept for {time}, because the schedule {name:?} asked for that at {}. If it no longer \
              runs, use `kvctl backup prune` with --forget-schedule {name:?}",
             Time(schedule.wall_millis),
             name = schedule.name,
@@ -72,7 +72,7 @@ pub struct Prune {
     /// Keep every moment of this time restorable, such as 30d. The newest base always stays
     #[arg(long, value_name = "DURATION", value_parser = keep_for)]
     keep_for: Duration,
-    /// Stop keeping layers for this schedule, until it runs again
+    /// Stop keeping backups for this schedule, until it runs again
     #[arg(long, value_name = "NAME", value_parser = values::name)]
     forget_schedule: Vec<String>,
 }
@@ -85,7 +85,7 @@ impl Prune {
             [only] => only,
             _ => {
                 return Err(Failure::Usage(
-                    "this place has the backups of several clusters: give --cluster an id from `kvctl backup list`"
+                    "this destination has the backups of several clusters: give --cluster an id from `kvctl backup list`"
                         .to_owned(),
                 ));
             }
@@ -94,7 +94,7 @@ impl Prune {
             forget_schedule(storage, cluster_id, name, wall_time()).await?;
         }
         let deleted = prune_and_tell(storage, cluster_id, Some(self.keep_for)).await?;
-        Ok((Object::default().with("deleted", deleted), format!("layers deleted: {deleted}")))
+        Ok((Object::default().with("deleted", deleted), format!("backups deleted: {deleted}")))
     }
 }
 

@@ -15,9 +15,9 @@ use proto::admin::v1::{
 use proto::backup::v1::{Row, SplitKey};
 use tonic::{Code, Response};
 
-use super::etcd::Keyspace;
-use super::place::of_cluster;
 use crate::connection::{Connection, connect};
+use crate::destination::of_cluster;
+use crate::etcd_keyspace::Keyspace;
 use crate::failure::{Failure, read_failure};
 use crate::moment::wall_time;
 use crate::output::ids;

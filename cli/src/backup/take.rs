@@ -6,22 +6,22 @@ use std::time::Duration;
 use backup::retention::record_schedule;
 use backup::storage::Storage;
 use backup::worker::{Options, Report, Wanted, Worker};
-use backup::{Error, Layer};
+use backup::{Backup, Error};
 use clap::Args as ClapArgs;
 use proto::backup::v1::Manifest;
 use tokio::time::sleep;
 
-use super::place::{PlaceArgs, warn_of_unreadable};
 use super::source::Source;
 use super::{list, retention};
 use crate::connection::Connection;
+use crate::destination::{DestinationArgs, warn_of_unreadable};
 use crate::failure::Failure;
 use crate::moment::wall_time;
 use crate::output::{Format, Object, print, progress, tell};
 use crate::signals::Signals;
 use crate::values;
 
-/// The time between two layers of a continuous backup.
+/// The time between two incremental backups of a log.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a continuous backup has failed.
 const PAUSE: Duration = Duration::from_secs(3);
@@ -34,8 +34,8 @@ const MOST_ERROR: usize = 600;
 pub struct Take {
     /// The bucket or the folder to write to
     #[arg(required = true)]
-    place: Option<String>,
-    /// Take a new base after the changes, which makes restores faster and lets older layers be pruned
+    destination: Option<String>,
+    /// Take a new base after the changes, which makes restores faster and lets older backups be pruned
     #[arg(long)]
     base: bool,
     /// Take only a base, and keep no old versions in the cluster for a next run
@@ -44,7 +44,7 @@ pub struct Take {
     /// Go on taking the changes every 10 s, until stopped
     #[arg(long)]
     continuous: bool,
-    /// Afterwards, delete the layers that are not needed to restore any moment of this time, such as 30d
+    /// Afterwards, delete the backups that are not needed to restore any moment of this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = retention::keep_for)]
     keep_for: Option<Duration>,
     /// Read at most so many bytes of keys and values each second, such as 20MiB
@@ -53,7 +53,7 @@ pub struct Take {
     /// A name for the cluster, by which a restore can choose it
     #[arg(long, value_parser = values::name)]
     name: Option<String>,
-    /// Begin although the place has the backups of an unrelated cluster with the same name
+    /// Begin although the destination has the backups of an unrelated cluster with the same name
     #[arg(long)]
     beside_others: bool,
 }
@@ -61,17 +61,17 @@ pub struct Take {
 /// The options that may come from variables. Those are also set for the other commands, which have no use for them.
 #[derive(ClapArgs, Debug)]
 pub struct Defaults {
-    /// Allow a new place to be begun without --key-file. Whoever can read it can then read all data
+    /// Allow a new destination to be begun without --key-file. Whoever can read it can then read all data
     #[arg(long, env = "KVCTL_UNENCRYPTED", value_parser = values::switch)]
     unencrypted: bool,
-    /// Record --keep-for in the place under this name, or without it that all layers are needed. No prune deletes what
-    /// another schedule needs. By default, the name is the value of --keep-for
+    /// Record --keep-for in the destination under this name, or without it that all backups are needed. No prune
+    /// deletes what another schedule needs. By default, the name is the value of --keep-for
     #[arg(long, value_name = "NAME", env = "KVCTL_SCHEDULE", value_parser = values::name)]
     schedule: Option<String>,
 }
 
-fn show(layer: &Manifest, format: Format) -> std::io::Result<()> {
-    let (object, text) = list::layer(&Layer::of(layer));
+fn show(backup: &Manifest, format: Format) -> std::io::Result<()> {
+    let (object, text) = list::describe(&Backup::of(backup));
     print(format, object, || text)
 }
 
@@ -79,12 +79,12 @@ impl Take {
     pub async fn run(
         &self,
         defaults: &Defaults,
-        access: &PlaceArgs,
+        access: &DestinationArgs,
         connection: &Connection,
         endpoints: &[String],
         format: Format,
     ) -> Result<(Object, String), Failure> {
-        let storage = access.open(self.place.as_deref().unwrap_or_default(), true)?;
+        let storage = access.open(self.destination.as_deref().unwrap_or_default(), true)?;
         let source = Source::connect(connection, endpoints).await?;
         let wanted = match (self.base, self.standalone) {
             (true, _) => Wanted::Base,
@@ -109,7 +109,7 @@ impl Take {
                 failure = run.follow(connection, endpoints) => return Err(failure),
             }
         } else if let Err(error) = run.retain(&source.cluster_id, self.keep_for.is_some()).await {
-            // Whoever repeats a command that fails would take the backup again, and fill the place even faster.
+            // Whoever repeats a command that fails would take the backup again, and fill the destination even faster.
             tell(format!("warning: the backup is complete, but {error}"));
             prune_error = Some(error.to_string().chars().take(MOST_ERROR).collect::<String>());
         }
@@ -121,7 +121,7 @@ impl Take {
     }
 }
 
-/// A backup to a place that is open.
+/// A run of `kvctl backup`, with its opened destination.
 struct Run<'a> {
     storage: &'a Storage,
     options: Options,
@@ -132,7 +132,8 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Records the retention for the other schedules of the place. Then deletes what none of them needs, if it `prunes`.
+    /// Records the retention for the other schedules of the destination. Then deletes what none of them needs, if it
+    /// `prunes`.
     async fn retain(&self, cluster_id: &str, prunes: bool) -> Result<(), Error> {
         if let Some(name) = &self.schedule {
             record_schedule(self.storage, cluster_id, name, self.keep_for, wall_time()).await?;
@@ -151,16 +152,16 @@ impl Run<'_> {
             .await;
         progress.finish_and_clear();
         let report = report?;
-        report.layers.iter().try_for_each(|layer| show(layer, format))?;
+        report.backups.iter().try_for_each(|backup| show(backup, format))?;
         if let Some((from, to)) = report.gap {
             tell(format!(
                 "warning: nothing between {from} and {to} can be restored. The bookmark had ended, after three days \
-                 without a backup or for lack of space, or earlier layers cannot be used"
+                 without a backup or for lack of space, or earlier backups cannot be used"
             ));
         }
         if report.has_neighbours {
             tell(format!(
-                "another place with this path has a bookmark too. If that place is gone, or was emptied, free the \
+                "another destination with this path has a bookmark too. If that destination is gone, or was emptied, free the \
                  versions that it holds with `kvctl backup end {} --others`",
                 storage.name()
             ));
@@ -168,7 +169,8 @@ impl Run<'_> {
         Ok(report)
     }
 
-    /// Takes the changes for good, through outages of the cluster and the place. Returns a failure that would not pass.
+    /// Takes the changes for good, through outages of the cluster and the destination. Returns a failure that would not
+    /// pass.
     async fn follow(&self, connection: &Connection, endpoints: &[String]) -> Failure {
         let Self { storage, format, .. } = *self;
         let mut has_failed = false;
@@ -182,7 +184,7 @@ impl Run<'_> {
                 }
                 let worker = Worker::new(&source, storage, self.options.clone(), &|_| {});
                 tokio::select! {
-                    followed = worker.follow(INTERVAL, |layer| show(layer, format).is_ok()) => followed?,
+                    followed = worker.follow(INTERVAL, |backup| show(backup, format).is_ok()) => followed?,
                     failure = self.keep_up(&worker, &source.cluster_id) => return Err(failure),
                 }
                 Ok(Failure::Unread)
@@ -200,7 +202,7 @@ impl Run<'_> {
     async fn keep_up(&self, worker: &Worker<'_, Source>, cluster_id: &str) -> Failure {
         loop {
             if matches!(worker.is_restorable().await, Ok(false)) {
-                return Failure::Local("the layers so far can no longer be restored".to_owned());
+                return Failure::Local("the backups so far can no longer be restored".to_owned());
             }
             let folded = worker.fold(cluster_id).await.map(drop);
             let pruned = self.retain(cluster_id, true).await;

@@ -16,12 +16,12 @@ use proto::admin::v1::KeySpan;
 use proto::backup::v1::{Manifest, Span, Verification};
 use recovery::{Digest, Keys};
 
-use super::etcd::Keyspace;
-use super::place::PlaceArgs;
 use super::scratch::Scratch;
 use super::{Stored, list};
 use crate::bytes::quoted;
 use crate::connection::member_tls_client;
+use crate::destination::DestinationArgs;
+use crate::etcd_keyspace::Keyspace;
 use crate::failure::Failure;
 use crate::moment::wall_time;
 use crate::output::{Object, progress};
@@ -110,8 +110,8 @@ async fn scan_etcd(endpoint: &str, dialer: &Dialer, timestamp: u64) -> Result<Di
 }
 
 impl Verify {
-    pub async fn run(&self, access: &PlaceArgs) -> Result<(Object, String), Failure> {
-        let (storage, mut signals) = (access.open(&self.stored.place, false)?, Signals::catch()?);
+    pub async fn run(&self, access: &DestinationArgs) -> Result<(Object, String), Failure> {
+        let (storage, mut signals) = (access.open(&self.stored.destination, false)?, Signals::catch()?);
         let progress = progress("{spinner} {bytes} checked, {bytes_per_sec}, {elapsed}");
         let verified = tokio::select! {
             verified = self.verify(&storage, &progress) => verified,
@@ -127,7 +127,7 @@ impl Verify {
         let latest = latest.load(storage).await?;
         let base = &latest.base;
         let alone = Chain::of(base.clone());
-        let earlier = branch.bases.iter().rfind(|of| of.layer.timestamp < base.timestamp);
+        let earlier = branch.bases.iter().rfind(|of| of.backup.timestamp < base.timestamp);
         let other_path = match earlier.and_then(|earlier| branch.chain_from(*earlier, base.timestamp)) {
             Some(chain) => Some(chain.load(storage).await?),
             None => None,
@@ -153,7 +153,7 @@ impl Verify {
             }
         }
         let pieces = [latest.pieces(&KeySpan::default()), latest.etcd_pieces()].concat();
-        let later: Vec<_> = pieces.into_iter().filter(|of| of.layer.after.is_some()).collect();
+        let later: Vec<_> = pieces.into_iter().filter(|of| of.backup.after.is_some()).collect();
         read(storage, &later, progress).await?;
 
         let verification = Verification { wall_millis: wall_time().0, along_two_paths: other_path.is_some() };

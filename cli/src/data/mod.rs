@@ -68,9 +68,9 @@ pub async fn get(connection: &Connection, format: Format, get: Get) -> Result<Ex
 /// unknown, prints the name of the write for `kvctl settle`.
 pub async fn ended<T>(client: &Client, format: Format, result: Result<T, Error>) -> Result<T, Failure> {
     let error = match result {
-        Ok(answer) => {
+        Ok(response) => {
             client.close().await;
-            return Ok(answer);
+            return Ok(response);
         }
         Err(error) => error,
     };
@@ -108,14 +108,14 @@ pub async fn cas(connection: &Connection, format: Format, cas: Cas) -> Result<Ex
         (None, None) => Test::Exists,
     };
     let client = connect(connection).await?;
-    let answer = match cas.put.ttl {
+    let response = match cas.put.ttl {
         Some(ttl) => {
             let write = Write::new().when(key.clone(), test).put_with_ttl(key, value, ttl);
-            client.write(write).await.map(|answer| (answer.failure, answer.timestamp))
+            client.write(write).await.map(|response| (response.failure, response.timestamp))
         }
-        None => client.put_if(key, value, test).await.map(|answer| (answer.failure, answer.timestamp)),
+        None => client.put_if(key, value, test).await.map(|response| (response.failure, response.timestamp)),
     };
-    let (failure, timestamp) = ended(&client, format, answer).await?;
+    let (failure, timestamp) = ended(&client, format, response).await?;
     outcome(format, failure, timestamp, Object::default())
 }
 
@@ -126,23 +126,23 @@ pub async fn write(
 ) -> Result<ExitCode, Failure> {
     let write = crate::batch::read(&text(&file)?, format.hex)?;
     let client = connect(connection).await?;
-    let answer = ended(&client, format, client.write(write).await).await?;
-    outcome(format, answer.failure, answer.timestamp, Object::default().with("deleted", answer.deleted))
+    let response = ended(&client, format, client.write(write).await).await?;
+    outcome(format, response.failure, response.timestamp, Object::default().with("deleted", response.deleted))
 }
 
 /// Finds out what became of a write with an unknown outcome.
 pub async fn settle(connection: &Connection, format: Format, write: Unsettled) -> Result<ExitCode, Failure> {
     let client = connect(connection).await?;
-    let answer = match client.settle(write.clone()).await {
-        Ok(answer) => answer,
+    let response = match client.settle(write.clone()).await {
+        Ok(response) => response,
         Err(Error::Conflict { .. }) => None,
         // The outcome is as unknown as before.
         Err(error) if error.unavailable() => return Err(Failure::Unsettled(error, write)),
         Err(error) => return Err(error.into()),
     };
-    if let Some(answer) = answer {
-        let object = Object::default().with("deleted", answer.deleted);
-        return outcome(format, answer.failure, answer.timestamp, object);
+    if let Some(response) = response {
+        let object = Object::default().with("deleted", response.deleted);
+        return outcome(format, response.failure, response.timestamp, object);
     }
     if format.json {
         print(format, Object::default().with("done", false), String::new)?;
@@ -189,14 +189,15 @@ pub fn with_current(object: Object, current: Option<&VersionedValue>, format: Fo
 pub async fn delete(connection: &Connection, format: Format, key: &str) -> Result<ExitCode, Failure> {
     let key = parse(key, format.hex)?;
     let client = connect(connection).await?;
-    let answer = ended(&client, format, client.delete(key.clone()).await).await?;
-    let object = Object::default().with("deleted", answer.deleted).timestamp("timestamp", answer.timestamp);
+    let response = ended(&client, format, client.delete(key.clone()).await).await?;
+    let object =
+        Object::default().with("deleted", response.deleted).timestamp("timestamp", response.timestamp);
     if format.json {
         print(format, object, String::new)?;
-    } else if !answer.deleted {
+    } else if !response.deleted {
         tell(format!("{} had no value", line(&key, format.hex)));
     }
-    Ok(if answer.deleted { ExitCode::SUCCESS } else { ExitCode::from(NO) })
+    Ok(if response.deleted { ExitCode::SUCCESS } else { ExitCode::from(NO) })
 }
 
 pub async fn delete_range(

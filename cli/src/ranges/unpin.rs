@@ -29,9 +29,9 @@ impl Unpin {
         for (done, key) in keys.iter().enumerate() {
             // The list may lack the latest split, so the leader is asked in any case.
             let request = UnpinRangeRequest { key: key.clone() };
-            let answer =
+            let response =
                 nodes.change(&mut None, async |mut node| node.unpin_range(request.clone()).await).await;
-            answer.map_err(Failure::from).map_err(|failure| match done {
+            response.map_err(Failure::from).map_err(|failure| match done {
                 0 => failure,
                 _ => Failure::Unknown(format!(
                     "{failure}; {done} of {} keys are done: repeat the command",

@@ -12,8 +12,10 @@ use super::report;
 use super::survivors::{Survivors, assess};
 use crate::admin::bootstrap::peer_address;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, ids, tell};
+use crate::recovery_group::{
+    RecoveryGroup, RecoveryNode, beginning, left_halted, stored_plan, wait_until_serving,
+};
 
 #[derive(ClapArgs, Debug)]
 pub struct Apply {
@@ -32,16 +34,18 @@ impl Apply {
     pub async fn run(&self, endpoints: &[String], dialer: &Dialer) -> Result<(Object, String), Failure> {
         let mut survivors = Survivors::find(endpoints, dialer).await?;
         let is_meant = |origin: &proto::admin::v1::Origin| origin.assessment == self.hash;
-        let is_done = |node: &Founder| !node.is_halted() && node.status.origin.as_ref().is_some_and(is_meant);
-        let mut founders = match stored_plan(&mut survivors.nodes).await? {
+        let is_done =
+            |node: &RecoveryNode| !node.is_halted() && node.status.origin.as_ref().is_some_and(is_meant);
+        let mut group = match stored_plan(&mut survivors.nodes).await? {
             Some(plan) if is_recovery(&plan) && plan.origin.as_ref().is_some_and(is_meant) => {
-                let founders = Founders::resume(plan, &mut survivors.nodes, dialer, self.clock_above).await?;
+                let group =
+                    RecoveryGroup::resume(plan, &mut survivors.nodes, dialer, self.clock_above).await?;
                 // They may have accepted writes since. That includes lost nodes that have returned.
-                let running = founders.nodes.iter().chain(&survivors.nodes).find(|node| !node.is_halted());
-                if let Some(node) = running.filter(|_| !founders.is_opening()) {
+                let running = group.nodes.iter().chain(&survivors.nodes).find(|node| !node.is_halted());
+                if let Some(node) = running.filter(|_| !group.is_opening()) {
                     return Err(outdated(&format!("{} is running", node.endpoint)));
                 }
-                founders
+                group
             }
             Some(_) => {
                 let advice = "complete it, or undo it with `kvctl recover cancel`";
@@ -54,24 +58,24 @@ impl Apply {
                 let members: Vec<_> = survivors.nodes.iter().map(|node| node.status.node).collect();
                 return Ok(result(&survivors.nodes[0].status.cluster_id, &members, "was already recovered"));
             }
-            None => Founders::of(self.halt(&mut survivors).await?, &mut survivors.nodes, dialer).await?,
+            None => RecoveryGroup::of(self.halt(&mut survivors).await?, &mut survivors.nodes, dialer).await?,
         };
-        if !founders.is_opening() {
-            founders.begin().await.map_err(left_halted)?;
+        if !group.is_opening() {
+            group.begin().await.map_err(left_halted)?;
             // Until it had the plan, a node may have been released and halted again. From now on, that undoes the plan.
-            if !assess(&founders.nodes).await.map_err(left_halted)?.agrees_with(&founders.plan) {
+            if !assess(&group.nodes).await.map_err(left_halted)?.agrees_with(&group.plan) {
                 return Err(outdated("the disks have changed"));
             }
-            let prepared = prepare(&founders).await.map_err(left_halted)?;
+            let prepared = prepare(&group).await.map_err(left_halted)?;
             // The changes themselves stay on the nodes, because this output often ends up in a log.
             if prepared.iter().any(|of| !of.discarded.is_empty()) {
-                check_version(&founders.nodes).map_err(left_halted)?;
+                check_version(&group.nodes).map_err(left_halted)?;
                 tell("doubtful transactions are discarded: `kvctl recover discarded` prints their changes");
             }
         }
-        founders.open().await.map_err(left_halted)?;
-        let members: Vec<_> = founders.plan.founders.iter().map(|founder| founder.node).collect();
-        Ok(result(&founders.plan.cluster_id, &members, "was recovered"))
+        group.open().await.map_err(left_halted)?;
+        let members: Vec<_> = group.plan.founders.iter().map(|member| member.node).collect();
+        Ok(result(&group.plan.cluster_id, &members, "was recovered"))
     }
 
     /// Halts the survivors, and plans from what their disks hold then. Releases them if that is less than was shown.
@@ -81,10 +85,10 @@ impl Apply {
         // The clocks are only checked before the halt. Afterwards, a leader no longer corrects its own by the other voters'.
         let beginning = beginning(&survivors.nodes, self.clock_above)?;
         self.plan(&beginning, &shown, survivors)?;
-        try_join_all(survivors.nodes.iter_mut().map(Founder::halt)).await.map_err(left_halted)?;
+        try_join_all(survivors.nodes.iter_mut().map(RecoveryNode::halt)).await.map_err(left_halted)?;
         let assessment = survivors.assess().await.map_err(left_halted)?;
         if assessment.is_worse_than(&shown) {
-            try_join_all(survivors.nodes.iter_mut().map(Founder::release)).await.map_err(left_halted)?;
+            try_join_all(survivors.nodes.iter_mut().map(RecoveryNode::release)).await.map_err(left_halted)?;
             let why = "more would be lost than the plan has shown, so the nodes were released: plan again";
             return Err(Failure::Refused(why.to_owned()));
         }
@@ -112,17 +116,17 @@ impl Apply {
     ) -> Result<FoundingPlan, Failure> {
         let plan = assessment.plan(beginning, &self.hash);
         let mut plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
-        for (founder, node) in plan.founders.iter_mut().zip(&survivors.nodes) {
-            founder.peer_address = peer_address(&node.endpoint, &node.status);
+        for (member, node) in plan.founders.iter_mut().zip(&survivors.nodes) {
+            member.peer_address = peer_address(&node.endpoint, &node.status);
         }
         Ok(plan)
     }
 }
 
 /// Nodes of another version may not keep what they discard.
-fn check_version(nodes: &[Founder]) -> Result<(), Failure> {
+fn check_version(nodes: &[RecoveryNode]) -> Result<(), Failure> {
     match nodes.iter().find(|node| node.status.version != env!("CARGO_PKG_VERSION")) {
-        Some(Founder { endpoint, status, .. }) => Err(Failure::Refused(format!(
+        Some(RecoveryNode { endpoint, status, .. }) => Err(Failure::Refused(format!(
             "{endpoint} runs version {}: repeat this with the kvctl of that version, so that the changes of doubtful \
              transactions are not lost",
             status.version

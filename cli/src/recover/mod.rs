@@ -14,8 +14,8 @@ use proto::admin::v1::{FinishRequest, PrepareRequest};
 
 use crate::connection::Endpoints;
 use crate::failure::Failure;
-use crate::founders::{Founder, stored_plan};
 use crate::output::{Format, Object, Summary, ids, tell};
+use crate::recovery_group::{RecoveryNode, stored_plan};
 use crate::values;
 use survivors::Survivors;
 
@@ -120,12 +120,12 @@ async fn cancel(endpoints: &[String], dialer: &Dialer, lost: &[u64]) -> Result<(
     let mut nodes = Survivors::find(endpoints, dialer).await?.nodes;
     if let Some(plan) = stored_plan(&mut nodes).await? {
         let mut ordered = Vec::new();
-        for founder in &plan.founders {
-            let node = match nodes.iter().position(|node| node.status.disk_id == founder.disk_id) {
+        for member in &plan.founders {
+            let node = match nodes.iter().position(|node| node.status.disk_id == member.disk_id) {
                 Some(at) => nodes.swap_remove(at),
-                None if lost.contains(&founder.node) => continue,
-                None => Founder::reach(&founder.peer_address, dialer).await.map_err(|failure| {
-                    let node = founder.node;
+                None if lost.contains(&member.node) => continue,
+                None => RecoveryNode::reach(&member.peer_address, dialer).await.map_err(|failure| {
+                    let node = member.node;
                     Failure::Refused(format!(
                         "node {node} may have opened the new cluster, and does not answer ({failure}). If it is gone for good, add --lost {node}"
                     ))
@@ -137,12 +137,12 @@ async fn cancel(endpoints: &[String], dialer: &Dialer, lost: &[u64]) -> Result<(
                     node.endpoint
                 )));
             }
-            ordered.extend(Some(node).filter(|node| node.status.disk_id == founder.disk_id));
+            ordered.extend(Some(node).filter(|node| node.status.disk_id == member.disk_id));
         }
         nodes.retain(|node| node.status.founds.is_empty());
         nodes.splice(..0, ordered);
     }
-    nodes.retain(Founder::is_halted);
+    nodes.retain(RecoveryNode::is_halted);
     for node in &mut nodes {
         node.release().await?;
     }

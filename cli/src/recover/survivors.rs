@@ -8,19 +8,19 @@ use proto::admin::v1::NodeState;
 use recovery::recovery::Assessment;
 
 use crate::failure::Failure;
-use crate::founders::Founder;
 use crate::output::{ids, tell};
+use crate::recovery_group::RecoveryNode;
 
 pub struct Survivors {
     /// The nodes that answer and whose disks are sound, in the order of their ids.
-    pub nodes: Vec<Founder>,
+    pub nodes: Vec<RecoveryNode>,
     /// Why the other addresses are of no use.
     failures: BTreeMap<String, String>,
 }
 
 /// Surveys the disks of some nodes, and judges them.
-pub async fn assess(nodes: &[Founder]) -> Result<Assessment, Failure> {
-    let surveys = try_join_all(nodes.iter().map(Founder::survey)).await?;
+pub async fn assess(nodes: &[RecoveryNode]) -> Result<Assessment, Failure> {
+    let surveys = try_join_all(nodes.iter().map(RecoveryNode::survey)).await?;
     recovery::recovery::assess(&surveys).map_err(|error| Failure::Refused(error.to_string()))
 }
 
@@ -31,15 +31,15 @@ impl Survivors {
         // For an address that a member has named: the disk that should be there.
         let mut next: BTreeMap<_, Option<String>> =
             endpoints.iter().map(|endpoint| (endpoint.clone(), None)).collect();
-        let (mut asked, mut has_answers) = (BTreeSet::new(), false);
+        let (mut asked, mut has_responses) = (BTreeSet::new(), false);
         while !next.is_empty() {
-            let answers = join_all(next.keys().map(|address| Founder::reach(address, dialer))).await;
-            for ((address, disk_id), answer) in next.into_iter().zip(answers) {
+            let responses = join_all(next.keys().map(|address| RecoveryNode::reach(address, dialer))).await;
+            for ((address, disk_id), response) in next.into_iter().zip(responses) {
                 asked.insert(address.clone());
-                has_answers |= answer.is_ok();
-                match answer {
+                has_responses |= response.is_ok();
+                match response {
                     Err(Failure::Unavailable(why)) => _ = found.failures.insert(address, why),
-                    answer => found.add(answer?, disk_id),
+                    response => found.add(response?, disk_id),
                 }
             }
             let members = found.nodes.iter().flat_map(|node| &node.status.members);
@@ -49,13 +49,13 @@ impl Survivors {
             next = new.map(|of| (of.peer_address.clone(), Some(of.disk_id.clone()))).collect();
         }
         found.nodes.sort_by_key(|node| node.status.node);
-        match found.failures.values().next().filter(|_| !has_answers) {
+        match found.failures.values().next().filter(|_| !has_responses) {
             Some(why) => Err(Failure::Unavailable(format!("no node answers: {why}"))),
             None => Ok(found),
         }
     }
 
-    fn add(&mut self, node: Founder, expected_disk: Option<String>) {
+    fn add(&mut self, node: RecoveryNode, expected_disk: Option<String>) {
         let status = &node.status;
         let why = match status.state() {
             _ if expected_disk.is_some_and(|disk_id| disk_id != status.disk_id) => "has another disk now",

@@ -6,7 +6,7 @@ use super::state;
 use crate::failure::Failure;
 
 /// Fails if another cluster has run under the new cluster's `name` since the chosen state, unless `discard` is its id.
-/// Each restore founds a cluster with a new id, so a `discard` that stays in a manifest does not count again.
+/// Each restore creates a cluster with a new id, so a `discard` that stays in a manifest does not count again.
 pub(super) fn check(
     catalog: &Catalog,
     chain: &Chain,

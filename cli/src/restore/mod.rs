@@ -13,8 +13,8 @@ use backup::storage::Storage;
 use backup::{At, Catalog, Chain, Choice, Time};
 use clap::Args as ClapArgs;
 
-use crate::backup::place::{self, PlaceArgs, warn_of_unreadable};
 use crate::connection::{Connection, Endpoints};
+use crate::destination::{self, DestinationArgs, warn_of_unreadable};
 use crate::failure::Failure;
 use crate::output::{Format, Summary};
 use crate::values;
@@ -27,20 +27,20 @@ Start the nodes with empty data folders, and run this in place of `kvctl admin b
   kvctl restore s3://bucket/kv --prefix user/ --as old-user/     into the cluster at --endpoints";
 
 #[derive(ClapArgs, Debug)]
-#[command(after_help = format!("{EXAMPLES}\n\n{}", place::HELP))]
+#[command(after_help = format!("{EXAMPLES}\n\n{}", destination::HELP))]
 pub struct RestoreArgs {
     /// The bucket or the folder with the backup
-    place: String,
+    destination: String,
     /// The state to restore: latest, a time such as 2026-03-01T09:30:00Z, or a timestamp
     #[arg(long, value_name = "TIME", value_parser = crate::moment::state, default_value = "latest")]
     at: At,
-    /// The name or the id of the cluster, if the place has the backups of several
+    /// The name or the id of the cluster, if the destination has the backups of several
     #[arg(long, value_parser = values::name)]
     cluster: Option<String>,
-    /// Take only this layer and those that lead to it
+    /// Take only this backup and those that lead to it
     #[arg(long, value_name = "ID", value_parser = values::id)]
     layer: Option<String>,
-    /// Leave out a layer that is damaged. In place of a base, the one before it and its changes are used
+    /// Leave out a backup that is damaged. In place of a base, the one before it and its changes are used
     #[arg(long, value_name = "ID", value_parser = values::id)]
     without: Vec<String>,
     #[command(flatten)]
@@ -55,11 +55,11 @@ pub struct RestoreArgs {
     /// that was meant for an earlier restore would
     #[arg(long, value_parser = values::name, conflicts_with = "prefix")]
     name: Option<String>,
-    /// The id of that later cluster, to leave it out all the same. Its backups stay in the place
+    /// The id of that later cluster, to leave it out all the same. Its backups stay in the destination
     #[arg(long, value_name = "ID", value_parser = values::id, requires = "name")]
     discard: Option<String>,
-    /// Restore nothing, and only tell whether the place has a backup of --cluster, or else of --name. Any doubt is an
-    /// error
+    /// Restore nothing, and only tell whether the destination has a backup of --cluster, or else of --name. Any doubt
+    /// is an error
     #[arg(long, requires = "name", conflicts_with_all = ["at", "layer", "without", "discard"])]
     probe: bool,
     /// Restore only the keys with this prefix, into a cluster that runs
@@ -69,7 +69,7 @@ pub struct RestoreArgs {
     #[arg(long = "as", value_name = "PREFIX", requires = "prefix", allow_negative_numbers = true)]
     new_prefix: Option<String>,
     #[command(flatten)]
-    access: PlaceArgs,
+    access: DestinationArgs,
     #[command(flatten)]
     pub endpoints: Endpoints,
     #[command(flatten)]
@@ -78,7 +78,7 @@ pub struct RestoreArgs {
 
 pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> Result<ExitCode, Failure> {
     let outcome = async {
-        let storage = args.access.open(&args.place, false)?;
+        let storage = args.access.open(&args.destination, false)?;
         match (&args.prefix, &args.name) {
             (Some(prefix), _) => prefix::restore(&args, prefix, &storage, connection, format).await,
             (_, Some(name)) if args.probe => probe::probe(&storage, name, args.cluster.as_deref()).await,
@@ -92,12 +92,12 @@ pub async fn run(args: RestoreArgs, connection: &Connection, format: Format) -> 
 impl RestoreArgs {
     /// Removes the backups that `--without` names.
     fn leave_out(&self, mut catalog: Catalog) -> Catalog {
-        catalog.layers.retain(|layer| !self.without.contains(&layer.id));
+        catalog.backups.retain(|backup| !self.without.contains(&backup.id));
         catalog.unreadable.retain(|of| !self.without.contains(&of.folder.layer));
         catalog
     }
 
-    /// Returns the layers for the state that is asked for. `begun` is the one that an interrupted restore has chosen,
+    /// Returns the backups for the state that is asked for. `begun` is the one that an interrupted restore has chosen,
     /// which was the latest then.
     async fn chain(
         &self,
@@ -116,7 +116,7 @@ impl RestoreArgs {
             later::check(catalog, &chain, name, self.discard.as_deref())?;
         }
         warn_of_unreadable(catalog);
-        place::name_predecessor(catalog, &choice, &chain);
+        destination::name_predecessor(catalog, &choice, &chain);
         Ok(chain)
     }
 }

@@ -1,4 +1,4 @@
-//! Restores a backup into empty nodes, which found a new cluster with it.
+//! Restores a backup into empty nodes, which then form a new cluster.
 
 use admin_client::Dialer;
 use backup::storage::Storage;
@@ -16,8 +16,10 @@ use super::{RestoreArgs, policy, state};
 use crate::admin::bootstrap::peer_address;
 use crate::connection::Connection;
 use crate::failure::Failure;
-use crate::founders::{Founder, Founders, beginning, left_halted, stored_plan, wait_until_serving};
 use crate::output::{Object, progress, tell};
+use crate::recovery_group::{
+    RecoveryGroup, RecoveryNode, beginning, left_halted, stored_plan, wait_until_serving,
+};
 use crate::values;
 
 pub(super) async fn restore(
@@ -27,7 +29,7 @@ pub(super) async fn restore(
 ) -> Result<(Object, String), Failure> {
     let (dialer, mut nodes) = (connection.admin_dialer()?, Vec::new());
     for endpoint in &args.endpoints.list {
-        nodes.push(Founder::reach(endpoint, &dialer).await?);
+        nodes.push(RecoveryNode::reach(endpoint, &dialer).await?);
     }
     let stored = stored_plan(&mut nodes).await?;
     if stored.as_ref().is_some_and(is_recovery) {
@@ -55,7 +57,7 @@ pub(super) async fn restore(
         return Err(another());
     }
     let policy = args.policy.choose(storage, &whole_catalog, &chain, &nodes).await?;
-    let mut founders = match stored {
+    let mut group = match stored {
         Some(plan) => {
             let ids = values::node_ids(&args.nodes)?;
             if !policy::is_planned(policy.as_ref(), &plan)
@@ -64,7 +66,7 @@ pub(super) async fn restore(
             {
                 return Err(another());
             }
-            Founders::resume(plan, &mut nodes, &dialer, args.clock_above).await?
+            RecoveryGroup::resume(plan, &mut nodes, &dialer, args.clock_above).await?
         }
         None if begun.is_some() => {
             wait_until_serving(&mut nodes).await?;
@@ -72,43 +74,44 @@ pub(super) async fn restore(
         }
         None => {
             let beginning = beginning(&nodes, args.clock_above)?;
-            let of_cluster = catalog.layers.iter().filter(|of| of.cluster_id == own.cluster_id);
+            let of_cluster = catalog.backups.iter().filter(|of| of.cluster_id == own.cluster_id);
             // Clients may have used a cluster that was restored from the same backup before.
-            let revisions = catalog.layers.iter().filter_map(|layer| layer.etcd_revision);
-            let uses_etcd = of_cluster.clone().any(|layer| layer.etcd_revision.is_some());
+            let revisions = catalog.backups.iter().filter_map(|backup| backup.etcd_revision);
+            let uses_etcd = of_cluster.clone().any(|backup| backup.etcd_revision.is_some());
             let etcd_revision = revisions.max().filter(|_| uses_etcd).unwrap_or(0);
-            let highest_timestamp = of_cluster.map(|layer| layer.timestamp).fold(chain.timestamp, u64::max);
+            let highest_timestamp = of_cluster.map(|backup| backup.timestamp).fold(chain.timestamp, u64::max);
             let policy = policy::stored(policy, &nodes)?;
             let source =
                 Source { highest_timestamp, etcd_revision, policy, ..source(&chain, &KeySpan::default()) };
             let plan = recovery::restore::plan(&beginning, source, members(&nodes, &args.nodes)?);
             let plan = plan.map_err(|error| Failure::Usage(error.to_string()))?;
-            let founders = Founders::of(plan, &mut nodes, &dialer).await?;
-            check_space(&founders, &chain)?;
-            founders
+            let group = RecoveryGroup::of(plan, &mut nodes, &dialer).await?;
+            check_space(&group, &chain)?;
+            group
         }
     };
     let progress = progress("{spinner} {bytes} of {total_bytes} loaded, {bytes_per_sec}, {elapsed}");
     let pieces = [chain.pieces(&KeySpan::default()), chain.etcd_pieces()];
     progress.set_length(pieces.iter().flatten().map(|piece| piece.file.row_bytes).sum());
-    let founded = found(&mut founders, storage, &chain, &KeySpan::default(), &progress, left_halted).await;
+    let opened =
+        load_and_open(&mut group, storage, &chain, &KeySpan::default(), &progress, left_halted).await;
     progress.finish_and_clear();
-    founded?;
+    opened?;
     if chain.etcd_timestamp() < chain.timestamp {
         tell(format!(
             "warning: the etcd keyspace was restored as of {}, because an import has replaced its later history",
             Time::of(chain.etcd_timestamp())
         ));
     }
-    if let Some(advice) = args.policy.advice(&founders.plan, &chain) {
+    if let Some(advice) = args.policy.advice(&group.plan, &chain) {
         tell(advice);
     }
-    if founders.plan.layout.as_ref().is_some_and(|layout| !layout.rules.is_empty()) {
+    if group.plan.layout.as_ref().is_some_and(|layout| !layout.rules.is_empty()) {
         tell(
             "the rules were restored, but the new members have no regions: set them with `kvctl ranges layout --region`",
         );
     }
-    Ok(result(&founders.plan.cluster_id, &chain, "was restored from"))
+    Ok(result(&group.plan.cluster_id, &chain, "was restored from"))
 }
 
 /// Restores some keys into one empty node. The etcd keyspace goes with the first keys.
@@ -120,35 +123,36 @@ pub async fn restore_trial(
     keys: &KeySpan,
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
-    let mut nodes = vec![Founder::reach(endpoint, dialer).await?];
+    let mut nodes = vec![RecoveryNode::reach(endpoint, dialer).await?];
     check_empty(&nodes)?;
     let source = Source { policy: policy::of_trial(&nodes)?, ..source(chain, keys) };
     // The cluster of a trial is thrown away, so no node has to confirm its time.
     let plan = recovery::restore::plan(&beginning(&[], None)?, source, members(&nodes, &[])?);
-    let mut founders =
-        Founders::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer).await?;
-    check_space(&founders, chain)?;
+    let mut group =
+        RecoveryGroup::of(plan.map_err(|error| Failure::Usage(error.to_string()))?, &mut nodes, dialer)
+            .await?;
+    check_space(&group, chain)?;
     // Nobody goes on with a trial, so its failures need no advice.
-    found(&mut founders, storage, chain, keys, progress, |failure| failure).await
+    load_and_open(&mut group, storage, chain, keys, progress, |failure| failure).await
 }
 
 /// Loads and opens the nodes. `advise` is applied to the failures that leave them halted.
-async fn found(
-    founders: &mut Founders,
+async fn load_and_open(
+    group: &mut RecoveryGroup,
     storage: &Storage,
     chain: &Chain,
     keys: &KeySpan,
     progress: &ProgressBar,
     advise: fn(Failure) -> Failure,
 ) -> Result<(), Failure> {
-    if !founders.is_opening() {
-        let (pieces, etcd) = (chain.pieces(keys), etcd_pieces(&founders.plan, chain));
+    if !group.is_opening() {
+        let (pieces, etcd) = (chain.pieces(keys), etcd_pieces(&group.plan, chain));
         storage.check_files(&pieces).await?;
         storage.check_files(&etcd).await?;
-        founders.begin().await.map_err(advise)?;
-        load(founders, storage, &pieces, &etcd, progress).await.map_err(advise)?;
+        group.begin().await.map_err(advise)?;
+        load(group, storage, &pieces, &etcd, progress).await.map_err(advise)?;
     }
-    founders.open().await.map_err(advise)
+    group.open().await.map_err(advise)
 }
 
 fn etcd_pieces<'a>(plan: &FoundingPlan, chain: &'a Chain) -> Vec<Piece<'a>> {
@@ -156,33 +160,33 @@ fn etcd_pieces<'a>(plan: &FoundingPlan, chain: &'a Chain) -> Vec<Piece<'a>> {
 }
 
 fn result(cluster_id: &str, chain: &Chain, what: &str) -> (Object, String) {
-    let Origin { cluster_id: source, layer, timestamp, .. } = origin(chain);
+    let Origin { cluster_id: source, layer: backup, timestamp, .. } = origin(chain);
     let object = Object::default()
         .with("cluster_id", cluster_id)
         .with("source_cluster_id", source)
-        .with("layer", layer);
+        .with("layer", backup);
     (object.timestamp("timestamp", timestamp), format!("cluster {cluster_id} {what} {}", state(chain)))
 }
 
 fn origin(chain: &Chain) -> Origin {
-    let (cluster_id, layer) = (chain.base.cluster_id.clone(), chain.end_id().to_owned());
-    Origin { cluster_id, layer, timestamp: chain.timestamp, ..Origin::default() }
+    let (cluster_id, backup) = (chain.base.cluster_id.clone(), chain.end_id().to_owned());
+    Origin { cluster_id, layer: backup, timestamp: chain.timestamp, ..Origin::default() }
 }
 
 fn choice(origin: &Origin) -> Choice {
     Choice { at: At::Timestamp(origin.timestamp), cluster: None, layer: Some(origin.layer.clone()) }
 }
 
-/// Returns the origin of the nodes, if they all run in one cluster that a restore has founded.
-fn restored_origin(nodes: &[Founder]) -> Option<Origin> {
+/// Returns the origin of the nodes, if they all run in one cluster that a restore has created.
+fn restored_origin(nodes: &[RecoveryNode]) -> Option<Origin> {
     let first = &nodes.first()?.status;
     let are_together =
         nodes.iter().all(|node| node.status.cluster_id == first.cluster_id && !node.is_halted());
     first.origin.clone().filter(|origin| are_together && origin.superseded.is_empty())
 }
 
-fn check_empty(nodes: &[Founder]) -> Result<(), Failure> {
-    for (at, Founder { endpoint, status, .. }) in nodes.iter().enumerate() {
+fn check_empty(nodes: &[RecoveryNode]) -> Result<(), Failure> {
+    for (at, RecoveryNode { endpoint, status, .. }) in nodes.iter().enumerate() {
         if !status.cluster_id.is_empty() || !matches!(status.state(), NodeState::Waiting | NodeState::Halted)
         {
             return Err(Failure::Refused(format!(
@@ -200,12 +204,12 @@ fn check_empty(nodes: &[Founder]) -> Result<(), Failure> {
 }
 
 /// Returns the nodes with their ids, in the order of these.
-fn members(nodes: &[Founder], ids: &[String]) -> Result<Vec<pb::Founder>, Failure> {
+fn members(nodes: &[RecoveryNode], ids: &[String]) -> Result<Vec<pb::Founder>, Failure> {
     let ids = values::node_ids(ids)?;
     if !ids.is_empty() && ids.len() != nodes.len() {
         return Err(Failure::Usage(format!("--nodes has {} ids for {} endpoints", ids.len(), nodes.len())));
     }
-    let member = |(at, Founder { endpoint, status, .. }): (usize, &Founder)| {
+    let member = |(at, RecoveryNode { endpoint, status, .. }): (usize, &RecoveryNode)| {
         let certified =
             status.security.as_ref().map(|security| security.certified_node).filter(|node| *node > 0);
         pb::Founder {
@@ -242,7 +246,7 @@ fn source(chain: &Chain, keys: &KeySpan) -> Source {
     let mut ranges: Vec<_> = [PlannedRange::default()].into_iter().chain(later).collect();
     let (mut changed, count) = (0, ranges.len() as u64);
     for piece in chain.pieces(keys) {
-        match piece.layer.after {
+        match piece.backup.after {
             Some(_) => changed += disk_bytes(piece.file),
             None => {
                 let after = ranges.partition_point(|range| range.start <= piece.span.start);
@@ -263,7 +267,7 @@ fn source(chain: &Chain, keys: &KeySpan) -> Source {
     }
 }
 
-fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain) -> Result<(), Failure> {
+fn check_space(RecoveryGroup { plan, nodes, .. }: &RecoveryGroup, chain: &Chain) -> Result<(), Failure> {
     // Every node gets the etcd keyspace, and has it twice while it builds the tables.
     let etcd: u64 = etcd_pieces(plan, chain).iter().map(|piece| 2 * disk_bytes(piece.file)).sum();
     let needed = |plan: &FoundingPlan, node| {
@@ -272,9 +276,9 @@ fn check_space(Founders { plan, nodes, .. }: &Founders, chain: &Chain) -> Result
             .map(|(_, range)| range.bytes)
             .sum::<u64>()
     };
-    for (founder, Founder { endpoint, status, .. }) in plan.founders.iter().zip(nodes) {
+    for (member, RecoveryNode { endpoint, status, .. }) in plan.founders.iter().zip(nodes) {
         let (needed, spare) =
-            (etcd + needed(plan, founder.node), status.free_bytes.saturating_sub(status.reserve_bytes));
+            (etcd + needed(plan, member.node), status.free_bytes.saturating_sub(status.reserve_bytes));
         if needed > spare {
             let (needed, spare) = (HumanBytes(needed), HumanBytes(spare));
             return Err(Failure::Refused(format!(

@@ -9,8 +9,8 @@ use prost::Message;
 use proto::admin::v1::{AccessMode, FoundingPlan, MemberTls, Policy, StoredPolicy, TlsMode};
 
 use crate::failure::Failure;
-use crate::founders::Founder;
 use crate::output::tell;
+use crate::recovery_group::RecoveryNode;
 
 #[derive(ClapArgs, Debug)]
 pub struct PolicyArgs {
@@ -30,17 +30,17 @@ impl PolicyArgs {
         storage: &Storage,
         catalog: &Catalog,
         chain: &Chain,
-        nodes: &[Founder],
+        nodes: &[RecoveryNode],
     ) -> Result<Option<Policy>, Failure> {
         if self.open {
             return Ok(None);
         }
         // Data from before a cluster was closed is as secret as the rest.
-        let layers = catalog.layers.iter().filter(|layer| layer.cluster_id == chain.base.cluster_id);
-        let newest = layers.max_by_key(|layer| layer.timestamp);
+        let backups = catalog.backups.iter().filter(|backup| backup.cluster_id == chain.base.cluster_id);
+        let newest = backups.max_by_key(|backup| backup.timestamp);
         let latest = match newest {
-            Some(layer) if layer.timestamp > chain.last().timestamp => {
-                storage.manifest_of(layer).await?.policy
+            Some(backup) if backup.timestamp > chain.last().timestamp => {
+                storage.manifest_of(backup).await?.policy
             }
             _ => None,
         };
@@ -70,7 +70,7 @@ impl PolicyArgs {
 }
 
 /// Returns the policy to assume for a backup that cannot be read, and that may be the newest.
-fn assumed_for(Unreadable { why, .. }: &Unreadable, nodes: &[Founder]) -> Result<Policy, Failure> {
+fn assumed_for(Unreadable { why, .. }: &Unreadable, nodes: &[RecoveryNode]) -> Result<Policy, Failure> {
     let doubt = format!("{why}. That backup may show that the cluster was closed");
     if let Some(node) = uncertified(nodes) {
         return Err(Failure::Refused(format!("{doubt}, but {}", lacks_certificate(node))));
@@ -79,11 +79,11 @@ fn assumed_for(Unreadable { why, .. }: &Unreadable, nodes: &[Founder]) -> Result
     Ok(Policy { tls: TlsMode::Required.into(), access: AccessMode::Enforced.into(), ..Policy::default() })
 }
 
-fn uncertified(nodes: &[Founder]) -> Option<&Founder> {
+fn uncertified(nodes: &[RecoveryNode]) -> Option<&RecoveryNode> {
     nodes.iter().find(|node| node.status.security.as_ref().is_none_or(|of| of.certified_node == 0))
 }
 
-fn lacks_certificate(Founder { endpoint, .. }: &Founder) -> String {
+fn lacks_certificate(RecoveryNode { endpoint, .. }: &RecoveryNode) -> String {
     format!(
         "{endpoint} has no member certificate: start the nodes with --tls-dir, or add --open to let everybody read and \
          change the data"
@@ -91,7 +91,7 @@ fn lacks_certificate(Founder { endpoint, .. }: &Founder) -> String {
 }
 
 /// Gives a policy the strictest modes of some others and of the nodes, whose own modes it is going to replace.
-fn tightened(mut closed: Policy, policies: &[Policy], nodes: &[Founder]) -> Policy {
+fn tightened(mut closed: Policy, policies: &[Policy], nodes: &[RecoveryNode]) -> Policy {
     closed.audit = policies.iter().any(|policy| policy.audit);
     closed.max_token_seconds = policies.iter().rev().find_map(|policy| policy.max_token_seconds);
     let mut modes = nodes.iter().filter_map(|node| node.status.security.as_ref());
@@ -115,12 +115,12 @@ pub fn is_planned(policy: Option<&Policy>, plan: &FoundingPlan) -> bool {
 }
 
 /// Returns the stored policy of a trial restore, which keeps its node as closed as it was started.
-pub fn of_trial(nodes: &[Founder]) -> Result<Bytes, Failure> {
+pub fn of_trial(nodes: &[RecoveryNode]) -> Result<Bytes, Failure> {
     stored(Some(tightened(Policy::default(), &[], nodes)), nodes)
 }
 
 /// Returns a policy as a cluster of these nodes stores it, already in effect.
-pub fn stored(policy: Option<Policy>, nodes: &[Founder]) -> Result<Bytes, Failure> {
+pub fn stored(policy: Option<Policy>, nodes: &[RecoveryNode]) -> Result<Bytes, Failure> {
     let Some(policy) = policy else { return Ok(Bytes::new()) };
     access::check_policy(&policy)
         .map_err(|error| Failure::Usage(format!("the policy of the backup: {error}")))?;

@@ -8,10 +8,10 @@ use kvcluster::{Client, Scan, Test, Write};
 use proto::admin::v1::KeySpan;
 
 use super::{RestoreArgs, state};
-use crate::backup::place::of_cluster;
 use crate::bytes::{parse, quoted};
 use crate::connection::{Connection, connect};
 use crate::data::writable_scans;
+use crate::destination::of_cluster;
 use crate::failure::Failure;
 use crate::output::{Format, Object, progress, tell};
 use crate::transfer::DEADLINE;

@@ -21,40 +21,40 @@ pub(super) async fn probe(
         }
         check_others(&catalog, name, cluster.is_some())?;
         check_remains(&catalog)?;
-        if let Some(nested) = storage.nested_place().await? {
+        if let Some(nested) = storage.nested_destination().await? {
             return Err(Failure::Usage(format!(
-                "{} has no backup of {name}, but there are backups in {nested}: use that place, or an empty one",
+                "{} has no backup of {name}, but there are backups in {nested}: use that destination, or an empty one",
                 storage.name()
             )));
         }
     }
-    let text = format!("the place has {} backup of {wanted}", if found { "a" } else { "no" });
+    let text = format!("the destination has {} backup of {wanted}", if found { "a" } else { "no" });
     Ok((Object::default().with("found", found), text))
 }
 
 /// Fails if the backups of another name may be the wanted ones, as after a cluster was renamed. `is_shared`: whether the
 /// user has said that other names do not count.
 fn check_others(catalog: &Catalog, name: &str, is_shared: bool) -> Result<(), Failure> {
-    let advice = match catalog.layers.is_empty() {
+    let advice = match catalog.backups.is_empty() {
         true => return Ok(()),
         false if !catalog.branches_of(Some("")).is_empty() => {
-            "some backups in this place have no name: choose one with --cluster, or use an empty place"
+            "some backups in this destination have no name: choose one with --cluster, or use an empty destination"
                 .to_owned()
         }
         false if is_shared => return Ok(()),
         false => format!(
-            "other clusters use this place: set --cluster to the one to restore, or to {name} if this cluster is new"
+            "other clusters use this destination: set --cluster to the one to restore, or to {name} if this cluster is new"
         ),
     };
     Err(Failure::Usage(format!("{advice}. So far, {}", catalog.lacks(Some(name)))))
 }
 
-/// Fails if a cluster has written files but no complete layer. It had data, and its name is not known.
+/// Fails if a cluster has written files but no complete backup. It had data, and its name is not known.
 fn check_remains(catalog: &Catalog) -> Result<(), Failure> {
     let mut ids = catalog.unfinished.iter().map(|(folder, _)| &folder.cluster_id);
-    match ids.find(|id| catalog.layers.iter().all(|layer| layer.cluster_id != **id)) {
+    match ids.find(|id| catalog.backups.iter().all(|backup| backup.cluster_id != **id)) {
         Some(id) => Err(Failure::Usage(format!(
-            "the place has files of cluster {id}, but no complete backup of it: wait if its first backup is still \
+            "the destination has files of cluster {id}, but no complete backup of it: wait if its first backup is still \
              running, or else delete the folder {id}"
         ))),
         None => Ok(()),

@@ -22,9 +22,9 @@ impl Hold {
         Self { client, id: None }
     }
 
-    /// Takes a hold, or replaces the current one. `patient` is a client with a long deadline.
-    pub async fn take(&mut self, patient: &Client, timestamp: u64) -> Result<(), Error> {
-        let next = patient.hold(timestamp, DURATION).await?.hold;
+    /// Takes a hold, or replaces the current one. `client` should have a long deadline.
+    pub async fn take(&mut self, client: &Client, timestamp: u64) -> Result<(), Error> {
+        let next = client.hold(timestamp, DURATION).await?.hold;
         // The old hold is released only after the new one has begun.
         let old = self.id.replace(next);
         self.release(old).await;
@@ -32,10 +32,10 @@ impl Hold {
     }
 
     /// Renews the hold until that fails.
-    pub async fn keep(&mut self, patient: &Client, timestamp: u64) -> Error {
+    pub async fn keep(&mut self, client: &Client, timestamp: u64) -> Error {
         loop {
             sleep(DURATION / 2).await;
-            if let Err(error) = self.take(patient, timestamp).await {
+            if let Err(error) = self.take(client, timestamp).await {
                 return error;
             }
         }

@@ -140,7 +140,7 @@ async fn send(client: Client, rows: Vec<Row>) -> Result<(), Failure> {
     let mut parts = vec![rows];
     while let Some(mut rows) = parts.pop() {
         match client.write(absent(&rows)).await {
-            Ok(answer) if answer.failure.is_none() => {}
+            Ok(response) if response.failure.is_none() => {}
             Ok(_) => {
                 let message = "another client is writing to this cluster: only some keys were imported, and none of \
                                the other client's keys were overwritten";

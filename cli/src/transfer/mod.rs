@@ -61,9 +61,9 @@ async fn uses_etcd(connection: &Connection) -> Result<bool, Failure> {
             ClusterClient::new(dialer.channel(endpoint).ok()?).get_progress(GetProgressRequest {}).await;
         Some(progress.ok()?.into_inner().uses_etcd)
     };
-    let mut answers: FuturesUnordered<_> = connection.endpoints.iter().map(ask).collect();
-    while let Some(answer) = answers.next().await {
-        if let Some(uses_etcd) = answer {
+    let mut responses: FuturesUnordered<_> = connection.endpoints.iter().map(ask).collect();
+    while let Some(response) = responses.next().await {
+        if let Some(uses_etcd) = response {
             return Ok(uses_etcd);
         }
     }

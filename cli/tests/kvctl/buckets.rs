@@ -10,7 +10,7 @@ use crate::backup::Folder;
 use crate::{command, end, kvctl};
 
 /// Answers each request with the status and the body that `answer` gives. Returns its address, and the requests.
-fn serve(answer: fn(&str) -> (u16, &'static str)) -> (SocketAddr, Receiver<String>) {
+fn serve(response: fn(&str) -> (u16, &'static str)) -> (SocketAddr, Receiver<String>) {
     let (listener, (seen, requests)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
@@ -21,7 +21,7 @@ fn serve(answer: fn(&str) -> (u16, &'static str)) -> (SocketAddr, Receiver<Strin
             let mut body = vec![0; length.unwrap_or(0)];
             stream.read_exact(&mut body).unwrap();
             request += &String::from_utf8_lossy(&body);
-            let (status, body) = answer(&request);
+            let (status, body) = response(&request);
             seen.send(request).unwrap();
             let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {}", body.len());
             write!(stream.get_mut(), "{head}\r\n\r\n{body}").unwrap();
@@ -74,7 +74,7 @@ fn the_workload_identity_of_azure_is_used() {
         // No other way to get a token may leave this machine.
         ("AZURE_MSI_ENDPOINT", format!("http://{address}/identity")),
     ]);
-    end(list.spawn().unwrap()).fails(2, "no backup in this place");
+    end(list.spawn().unwrap()).fails(2, "no backup in this destination");
     assert_eq!(requests.try_iter().count(), 2);
 }
 
@@ -88,5 +88,5 @@ async fn a_bucket_behind_a_private_authority_is_reached() {
         end(list.env_clear().envs(server.variables()).envs(authorities.to_vec()).spawn().unwrap())
     };
     list(&[]).fails(5, "SSL_CERT_FILE");
-    list(&[("SSL_CERT_FILE", folder.path("tls/ca.crt"))]).fails(2, "no backup in this place");
+    list(&[("SSL_CERT_FILE", folder.path("tls/ca.crt"))]).fails(2, "no backup in this destination");
 }

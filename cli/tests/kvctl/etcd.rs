@@ -105,8 +105,8 @@ async fn an_export_moves_keys_with_their_revisions_and_leases() {
     wait_until("the cluster has the keyspace", async || leader.import_etcd(begin(1)).await.ok()).await;
     let refused = new.nodes[0].etcd().kv().range(every_key()).await.unwrap_err();
     assert!(refused.message().contains("is being imported"), "{refused}");
-    let place = &folder.path("place");
-    kvctl(&new.nodes, &["backup", place]).success();
+    let destination = &folder.path("place");
+    kvctl(&new.nodes, &["backup", destination]).success();
     let import = || kvctl(&new.nodes, &["import", "--etcd", &exported]);
     import().fails(6, "--abandon");
     kvctl(&new.nodes, &["import", "--etcd", "--abandon"]).success();
@@ -115,50 +115,59 @@ async fn an_export_moves_keys_with_their_revisions_and_leases() {
     import().fails(6, "is not empty");
     let expected = state(&etcd).await;
     check_moved(&new.nodes, &expected, 53).await;
-    // An import leaves no changes to read, so the next layer has all keys.
-    kvctl(&new.nodes, &["backup", place]).success();
-    check_moved(&restored(1, &[place]).await.nodes, &expected, 53 + JUMP).await;
+    // An import leaves no changes to read, so the next backup has all keys.
+    kvctl(&new.nodes, &["backup", destination]).success();
+    check_moved(&restored(1, &[destination]).await.nodes, &expected, 53 + JUMP).await;
     check_usable(&new.nodes[0].etcd(), lease).await;
 }
 
 #[tokio::test]
 async fn backups_restore_the_keyspace_at_any_moment() {
     let (cluster, folder) = (Cluster::start(1, open()).await, Folder::new());
-    let (nodes, etcd, place) = (&cluster.nodes, cluster.nodes[0].etcd(), &folder.path("place"));
+    let (nodes, etcd, destination) = (&cluster.nodes, cluster.nodes[0].etcd(), &folder.path("place"));
     let formats = || {
         let mut formats: Vec<_> =
-            files(place, &["manifest"]).iter().map(|of| std::fs::read(of).unwrap()[8]).collect();
+            files(destination, &["manifest"]).iter().map(|of| std::fs::read(of).unwrap()[8]).collect();
         formats.sort_unstable();
         formats
     };
-    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["backup", destination]).success();
     let lease = populate(&etcd).await;
-    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["backup", destination]).success();
     assert_eq!(formats(), [1, 2]);
 
-    // No layer sees this lease.
+    // No backup sees this lease.
     let short = etcd.grant(500).await;
     etcd.put_leased("short", "", short).await;
     let (between, then) = (fill(nodes, "native", "first"), etcd.all().await.kvs);
     revoke(&etcd, short).await;
     delete(&etcd, "key/1", "key/2").await;
     let last = etcd.put("key/00", "last").await;
-    kvctl(nodes, &["backup", place, "--base"]).success();
-    assert_eq!(kvctl(nodes, &["backup", "verify", place, "-o", "json"]).summary()["along_two_paths"], true);
-    assert!(kvctl(nodes, &["backup", "list", place]).success().contains(&format!("etcd revision {last}")));
+    kvctl(nodes, &["backup", destination, "--base"]).success();
+    assert_eq!(
+        kvctl(nodes, &["backup", "verify", destination, "-o", "json"]).summary()["along_two_paths"],
+        true
+    );
+    assert!(
+        kvctl(nodes, &["backup", "list", destination]).success().contains(&format!("etcd revision {last}"))
+    );
 
-    check_moved(&restored(1, &[place, "--at", &between]).await.nodes, &(then, vec![lease, short]), last)
-        .await;
-    let latest = restored(3, &[place]).await;
+    check_moved(
+        &restored(1, &[destination, "--at", &between]).await.nodes,
+        &(then, vec![lease, short]),
+        last,
+    )
+    .await;
+    let latest = restored(3, &[destination]).await;
     check_moved(&latest.nodes, &state(&etcd).await, last).await;
     check_usable(&latest.nodes[0].etcd(), lease).await;
-    let prefix = kvctl(nodes, &["restore", place, "--prefix", "native", "--as", "old/"]);
+    let prefix = kvctl(nodes, &["restore", destination, "--prefix", "native", "--as", "old/"]);
     assert!(
         prefix.code == 0 && prefix.errors.contains("etcd keyspace of the backup was left out"),
         "{prefix:?}"
     );
 
-    // This is how an older kvctl begins a layer.
+    // This is how an older kvctl begins a backup.
     let mut node = BookmarksClient::connect(format!("http://{}", nodes[0].peer_address())).await.unwrap();
     let refused = node.set_bookmark(SetBookmarkRequest { name: "old".into(), ..Default::default() }).await;
     assert!(refused.unwrap_err().message().contains("use a newer kvctl"));
@@ -222,17 +231,18 @@ async fn the_right_to_administer_does_not_open_the_keyspace() {
         )
         .success();
     };
-    let (place, exported) = (&folder.path("place"), &folder.path("export"));
+    let (destination, exported) = (&folder.path("place"), &folder.path("export"));
     source.nodes[0].etcd().put("secret", "value").await;
     export(&source.nodes[0], exported).success();
 
     grant("admin, read, write");
-    run(&worker, &["backup", place], "").success();
+    run(&worker, &["backup", destination], "").success();
     run(&worker, &["import", "--etcd", exported], "").fails(7, "certificate:CN=worker may not");
     // The port for etcd is closed.
     run(&ann, &["import", "--etcd", exported], "").success();
-    run(&worker, &["backup", place], "").fails(7, "etcd");
+    run(&worker, &["backup", destination], "").fails(7, "etcd");
     grant("admin, read, etcd-read");
-    run(&worker, &["backup", place], "").success();
-    check_moved(&restored(1, &[place, "--open"]).await.nodes, &state(&source.nodes[0].etcd()).await, 2).await;
+    run(&worker, &["backup", destination], "").success();
+    check_moved(&restored(1, &[destination, "--open"]).await.nodes, &state(&source.nodes[0].etcd()).await, 2)
+        .await;
 }

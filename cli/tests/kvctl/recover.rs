@@ -63,7 +63,7 @@ async fn one_survivor_of_three_becomes_a_cluster_again() {
     let apply = || kvctl(survivor, &arguments);
     assert!(apply().success().contains(" was recovered, members: 1\n"));
     assert!(apply().success().contains(" was already recovered"));
-    // A write that got no answer may take effect.
+    // A write that got no response may take effect.
     kvctl(survivor, &["del", "z"]);
     assert_eq!(contents(survivor), before);
     let first = backup(survivor);

@@ -9,8 +9,8 @@ use crate::{begin, end, kvctl, kvctl_with};
 #[tokio::test]
 async fn any_moment_is_restored_into_any_number_of_nodes() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
-    kvctl(nodes, &["backup", place]).success();
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", destination]).success();
     kvctl(nodes, &["del", "a007"]).success();
     let (between, then) = (fill(nodes, "b", "second"), contents(nodes));
     kvctl(nodes, &["ranges", "split", "b250"]).success();
@@ -18,64 +18,68 @@ async fn any_moment_is_restored_into_any_number_of_nodes() {
     kvctl(nodes, &["del-range", "--prefix", "c"]).success();
     let lasting = contents(nodes);
     kvctl(nodes, &["put", "lease", "holder", "--ttl", "1h"]).success();
-    kvctl(nodes, &["backup", place]).success();
-    assert_eq!(restored(&[place]).await, lasting);
-    kvctl(nodes, &["restore", place]).fails(6, "a restore needs empty nodes");
+    kvctl(nodes, &["backup", destination]).success();
+    assert_eq!(restored(&[destination]).await, lasting);
+    kvctl(nodes, &["restore", destination]).fails(6, "a restore needs empty nodes");
 
     let mut new = Cluster::empty(4, Options::default()).await;
-    kvctl(&new.nodes, &["restore", place, "--at", "2020-01-01T00:00Z"]).fails(2, "These can be restored");
-    let restore = || kvctl(&new.nodes, &["restore", place, "--at", &between]);
+    kvctl(&new.nodes, &["restore", destination, "--at", "2020-01-01T00:00Z"])
+        .fails(2, "These can be restored");
+    let restore = || kvctl(&new.nodes, &["restore", destination, "--at", &between]);
     assert!(restore().success().contains(" was restored from"));
     assert!(restore().success().contains(" was already restored from"));
-    kvctl(&new.nodes, &["restore", place, "--at", &last]).fails(6, "a restore needs empty nodes");
+    kvctl(&new.nodes, &["restore", destination, "--at", &last]).fails(6, "a restore needs empty nodes");
     listed(&new.nodes, 3).await;
     new.nodes[0].kill();
     assert_eq!(contents(&new.nodes), then);
     // Outside systems may have seen any timestamp of the old cluster.
     assert!(fill(&new.nodes, "a", "new").parse::<u64>().unwrap() > last.parse().unwrap());
 
-    // The new cluster goes on in the same place.
-    let id = kvctl(&new.nodes, &["backup", place, "-o", "json"]).summary()["cluster_id"].clone();
-    assert_eq!(restored(&[place, "--cluster", id.as_str().unwrap()]).await, contents(&new.nodes));
+    // The new cluster goes on in the same destination.
+    let id = kvctl(&new.nodes, &["backup", destination, "-o", "json"]).summary()["cluster_id"].clone();
+    assert_eq!(restored(&[destination, "--cluster", id.as_str().unwrap()]).await, contents(&new.nodes));
 }
 
 #[tokio::test]
-async fn only_a_place_that_certainly_has_no_backup_is_reported_as_such() {
+async fn only_a_destination_that_certainly_has_no_backup_is_reported_as_such() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (place, key) = (&folder.path("place"), &folder.path("key"));
+    let (destination, key) = (&folder.path("place"), &folder.path("key"));
     fs::write(key, "a".repeat(64)).unwrap();
-    let probe = |place: &str, name: &str, more: &[&str]| {
-        kvctl(&cluster.nodes, &[&["restore", place, "--probe", "--name", name, "-o", "json"], more].concat())
+    let probe = |destination: &str, name: &str, more: &[&str]| {
+        kvctl(
+            &cluster.nodes,
+            &[&["restore", destination, "--probe", "--name", name, "-o", "json"], more].concat(),
+        )
     };
-    let keyed = |name, more: &[&str]| probe(place, name, &[&["--key-file", key], more].concat());
+    let keyed = |name, more: &[&str]| probe(destination, name, &[&["--key-file", key], more].concat());
     keyed("shop/kv", &[]).fails(2, "cannot be used");
-    fs::create_dir(place).unwrap();
+    fs::create_dir(destination).unwrap();
     assert_eq!(keyed("shop/kv", &[]).summary()["found"], false);
     keyed("shop/kv", &["--cluster", "shop/vk"]).fails(2, "no backup");
 
     let back_up =
-        |more: &[&str]| kvctl(&cluster.nodes, &[&["backup", place, "--key-file", key], more].concat());
+        |more: &[&str]| kvctl(&cluster.nodes, &[&["backup", destination, "--key-file", key], more].concat());
     back_up(&["--name", "shop/kv"]).success();
     assert_eq!(keyed("shop/kv", &[]).summary()["found"], true);
-    probe(place, "shop/kv", &[]).fails(5, "is encrypted");
-    probe(&folder.path(""), "shop/kv", &[]).fails(2, &format!("there are backups in {place}"));
-    keyed("renamed/kv", &[]).fails(2, "other clusters use this place");
+    probe(destination, "shop/kv", &[]).fails(5, "is encrypted");
+    probe(&folder.path(""), "shop/kv", &[]).fails(2, &format!("there are backups in {destination}"));
+    keyed("renamed/kv", &[]).fails(2, "other clusters use this destination");
     assert_eq!(keyed("renamed/kv", &["--cluster", "shop/kv"]).summary()["found"], true);
     assert_eq!(keyed("new/kv", &["--cluster", "new/kv"]).summary()["found"], false);
 
     back_up(&[]).success();
     keyed("new/kv", &["--cluster", "new/kv"]).fails(2, "have no name");
-    files(place, &["manifest"]).iter().for_each(|file| fs::remove_file(file).unwrap());
+    files(destination, &["manifest"]).iter().for_each(|file| fs::remove_file(file).unwrap());
     keyed("shop/kv", &[]).fails(2, "no complete backup");
 }
 
 #[tokio::test]
 async fn a_moment_that_was_meant_for_an_earlier_restore_needs_a_new_choice() {
     let (first, folder) = (filled(1).await, Folder::new());
-    let (place, key, summary) = (&folder.path("place"), &folder.path("key"), &folder.path("summary"));
+    let (destination, key, summary) = (&folder.path("place"), &folder.path("key"), &folder.path("summary"));
     fs::write(key, "a".repeat(64)).unwrap();
     let run = |of: &Cluster, command: &str, more: &[&str]| {
-        let common = [command, place, "--key-file", key, "--name", "shop/kv", "-o", "json"];
+        let common = [command, destination, "--key-file", key, "--name", "shop/kv", "-o", "json"];
         kvctl(&of.nodes, &[&common, more].concat())
     };
     let back_up = |of: &Cluster| run(of, "backup", &[]).summary()["cluster_id"].as_str().unwrap().to_owned();
@@ -104,25 +108,25 @@ async fn a_moment_that_was_meant_for_an_earlier_restore_needs_a_new_choice() {
 #[tokio::test]
 async fn a_damaged_backup_never_gives_a_cluster_that_serves() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let place = &folder.path("place");
-    kvctl(&cluster.nodes, &["backup", place]).success();
+    let destination = &folder.path("place");
+    kvctl(&cluster.nodes, &["backup", destination]).success();
     fill(&cluster.nodes, "b", "second");
-    let base = kvctl(&cluster.nodes, &["backup", place, "--base", "-o", "json"]);
+    let base = kvctl(&cluster.nodes, &["backup", destination, "--base", "-o", "json"]);
     let base: serde_json::Value = serde_json::from_str(base.success().lines().nth(1).unwrap()).unwrap();
     let base = base["layer"].as_str().unwrap();
-    let file = files(place, &[base, ".rows"]).remove(0);
+    let file = files(destination, &[base, ".rows"]).remove(0);
     let (whole, mut new) = (fs::read(&file).unwrap(), Cluster::empty(1, Options::default()).await);
     let (mut flipped, foreign) = (whole.clone(), vec![b'x'; whole.len()]);
     flipped[50] ^= 1;
 
     fs::remove_file(&file).unwrap();
-    kvctl(&new.nodes, &["restore", place]).fails(5, "is missing");
+    kvctl(&new.nodes, &["restore", destination]).fails(5, "is missing");
     for (bytes, code, cause) in
         [(&whole[..99], 5, "cut off"), (&foreign, 4, "not a file of a backup"), (&flipped, 4, "damaged")]
     {
         fs::write(&file, bytes).unwrap();
-        kvctl(&new.nodes, &["restore", place]).fails(code, cause);
-        kvctl(&new.nodes, &["backup", "verify", place]).fails(5, cause);
+        kvctl(&new.nodes, &["restore", destination]).fails(code, cause);
+        kvctl(&new.nodes, &["backup", "verify", destination]).fails(5, cause);
     }
     new.nodes[0].kill();
     new.nodes[0].start();
@@ -131,24 +135,24 @@ async fn a_damaged_backup_never_gives_a_cluster_that_serves() {
     kvctl(&new.nodes, &["admin", "bootstrap", "--timeout", "1s"]).fails(6, "halted");
 
     // The base before it gives the same state.
-    kvctl(&new.nodes, &["restore", place, "--without", base]).fails(6, "`kvctl recover cancel`");
+    kvctl(&new.nodes, &["restore", destination, "--without", base]).fails(6, "`kvctl recover cancel`");
     for released in [1, 0] {
         assert_eq!(
             kvctl(&new.nodes, &["recover", "cancel"]).success(),
             format!("nodes released: {released}\n")
         );
     }
-    kvctl(&new.nodes, &["restore", place, "--without", base]).success();
+    kvctl(&new.nodes, &["restore", destination, "--without", base]).success();
     assert_eq!(contents(&new.nodes), contents(&cluster.nodes));
 }
 
 #[tokio::test]
 async fn a_restore_is_repeated_after_its_command_and_its_nodes_were_killed() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let place = &folder.path("place");
-    kvctl(&cluster.nodes, &["backup", place]).success();
+    let destination = &folder.path("place");
+    kvctl(&cluster.nodes, &["backup", destination]).success();
     let mut new = Cluster::empty(3, Options::default()).await;
-    let mut first = begin(&new.nodes, &["restore", place]);
+    let mut first = begin(&new.nodes, &["restore", destination]);
     let has_begun =
         async || new.nodes[0].status().await.filter(|of| !of.founds.is_empty() || of.origin.is_some());
     wait_until("the restore has begun", has_begun).await;
@@ -161,8 +165,8 @@ async fn a_restore_is_repeated_after_its_command_and_its_nodes_were_killed() {
     // It goes on with the state that was the latest then.
     let then = contents(&cluster.nodes);
     fill(&cluster.nodes, "a", "second");
-    kvctl(&cluster.nodes, &["backup", place]).success();
-    let [one, other] = [(); 2].map(|()| begin(&new.nodes, &["restore", place])).map(end);
+    kvctl(&cluster.nodes, &["backup", destination]).success();
+    let [one, other] = [(); 2].map(|()| begin(&new.nodes, &["restore", destination])).map(end);
     assert!(one.code == 0 || other.code == 0, "{one:?} {other:?}");
     assert_eq!(contents(&new.nodes), then);
 }
@@ -170,15 +174,15 @@ async fn a_restore_is_repeated_after_its_command_and_its_nodes_were_killed() {
 #[tokio::test]
 async fn a_prefix_is_restored_into_a_cluster_that_runs() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
-    kvctl(nodes, &["backup", place]).success();
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", destination]).success();
     kvctl(nodes, &["del", "b007"]).success();
     let then = kvctl(nodes, &["scan", "--prefix", "b"]).success().to_owned();
-    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["backup", destination]).success();
     fill(nodes, "b", "mistake");
 
-    kvctl(nodes, &["restore", place, "--prefix", "b"]).fails(2, "there are keys with that prefix");
-    kvctl(nodes, &["restore", place, "--prefix", "b", "--as", "old/b"]).success();
+    kvctl(nodes, &["restore", destination, "--prefix", "b"]).fails(2, "there are keys with that prefix");
+    kvctl(nodes, &["restore", destination, "--prefix", "b", "--as", "old/b"]).success();
     assert_eq!(kvctl(nodes, &["scan", "--prefix", "old/"]).success().replace("old/", ""), then);
 }
 
@@ -186,7 +190,7 @@ async fn a_prefix_is_restored_into_a_cluster_that_runs() {
 async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     let folder = Folder::new();
     let options = || Options { authority: Some(folder.path("").into()), ..Options::default() };
-    let (cluster, place) = (Cluster::start(1, options()).await, &folder.path("place"));
+    let (cluster, destination) = (Cluster::start(1, options()).await, &folder.path("place"));
     let made = kvctl(&[], &["-o", "json", "certs", &folder.path(""), "--admin", "ann"]);
     let [certificate, key] =
         ["cert_file", "key_file"].map(|name| made.json(name).as_str().unwrap().to_owned());
@@ -195,12 +199,12 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
     let run = |of: &Cluster, arguments: &[&str]| kvctl(&of.nodes, &[&flags, arguments].concat());
     run(&cluster, &["put", "k", "v"]).success();
     let while_open =
-        run(&cluster, &["backup", place, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
+        run(&cluster, &["backup", destination, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
     let policy = "{access: enforced, tls: required, grants: [{name: all, subjects: [anonymous], prefixes: [''], verbs: [read]}]}";
     kvctl_with(&cluster.nodes, &[&flags[..], &["access", "apply", "-"]].concat(), policy.as_bytes())
         .success();
     let while_closed =
-        run(&cluster, &["backup", place, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
+        run(&cluster, &["backup", destination, "-o", "json"]).json("layer").as_str().unwrap().to_owned();
 
     let reads = |of: &Cluster, flags: &[&str]| {
         kvctl(&of.nodes, &[flags, &["get", "k", "--timeout", "2s"]].concat()).code == 0
@@ -215,24 +219,24 @@ async fn a_closed_cluster_comes_back_closed_unless_the_user_opens_it() {
         (&["--open"], [true, true]),
     ] {
         let restored = Cluster::empty(1, options()).await;
-        run(&restored, &[&["restore", place], choice].concat()).success();
+        run(&restored, &[&["restore", destination], choice].concat()).success();
         assert_eq!(run(&restored, &["get", "k"]).success(), "v");
         assert_eq!([reads(&restored, &[]), reads(&restored, &flags[..2])], expected, "{choice:?}");
     }
 
     let uncertified = Cluster::empty(1, Options::default()).await;
-    kvctl(&uncertified.nodes, &["restore", place]).fails(6, "--open");
-    let opened = kvctl(&uncertified.nodes, &["restore", place, "--open"]);
+    kvctl(&uncertified.nodes, &["restore", destination]).fails(6, "--open");
+    let opened = kvctl(&uncertified.nodes, &["restore", destination, "--open"]);
     assert!(
         opened.code == 0 && opened.errors.contains("the policy of the backup was not restored"),
         "{opened:?}"
     );
 
     // Now nothing that can be read shows that the cluster was closed.
-    fs::write(&files(place, &[&while_closed, "manifest"])[0], "damaged").unwrap();
+    fs::write(&files(destination, &[&while_closed, "manifest"])[0], "damaged").unwrap();
     let uncertified = Cluster::empty(1, Options::default()).await;
     for choice in [["--layer", &while_open], ["--without", &while_closed]] {
-        let restore = [&["restore", place], &choice[..]].concat();
+        let restore = [&["restore", destination], &choice[..]].concat();
         let restored = Cluster::empty(1, options()).await;
         let printed = run(&restored, &restore);
         assert_eq!(run(&restored, &["get", "k"]).success(), "v");

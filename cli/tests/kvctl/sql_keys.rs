@@ -50,15 +50,15 @@ async fn range_deletes_spare_them() {
 #[tokio::test]
 async fn the_restore_of_a_prefix_spares_them() {
     let (cluster, folder) = (Cluster::start(1, Options::default()).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
     fill(nodes);
-    kvctl(nodes, &["backup", place]).success();
+    kvctl(nodes, &["backup", destination]).success();
     run(nodes, &["del-range", "--all"]);
     run(nodes, &["del", SQL[0]]);
-    let restored = kvctl(nodes, &["--hex", "restore", place, "--prefix", "ff"]);
+    let restored = kvctl(nodes, &["--hex", "restore", destination, "--prefix", "ff"]);
     assert!(restored.success().contains("changes: 1") && restored.errors.contains("SQL tables"));
     assert_eq!(keys(nodes), [SQL[1], NATIVE[2]]);
     run(nodes, &["del", SQL[1]]);
-    run(nodes, &["restore", place, "--prefix", PREFIX]);
+    run(nodes, &["restore", destination, "--prefix", PREFIX]);
     assert_eq!(keys(nodes), [SQL[0], SQL[1], NATIVE[2]]);
 }

@@ -36,7 +36,7 @@ pub fn next(rules: &Rules) -> Option<MemberTls> {
     }
 }
 
-/// Returns why a member holds up the next stage, as the rest of a sentence about it. `report` is its answer over TLS.
+/// Returns why a member holds up the next stage, as the rest of a sentence about it. `report` is its response over TLS.
 #[must_use]
 pub fn obstacle(rules: &Rules, report: Result<&SecurityStatus, &str>) -> Option<String> {
     if rules.member_tls() == MemberTls::Only || planted(Mutant::StageWithoutMembers) {

@@ -1,4 +1,4 @@
-//! The layers that give the state at one timestamp, and their files.
+//! The backups that give the state at one timestamp, and their files.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use proto::admin::v1::KeySpan;
@@ -6,17 +6,17 @@ use proto::backup::v1::{File, Manifest, Span};
 use recovery::Keys;
 
 use crate::storage::{AT_ONCE, Storage};
-use crate::{Error, Layer};
+use crate::{Backup, Error};
 
-/// The versions that are taken from a layer: those above `after` and up to `until`.
+/// The versions that are taken from a backup: those above `after` and up to `until`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Step<L> {
-    pub(crate) layer: L,
+    pub(crate) backup: L,
     pub(crate) after: u64,
     pub(crate) until: u64,
 }
 
-/// The layers that give the state at one timestamp. A catalog gives them as [`Layer`]s, and [`Chain::load`] reads their
+/// The backups that give the state at one timestamp. A catalog gives them as [`Backup`]s, and [`Chain::load`] reads their
 /// manifests.
 #[derive(Clone, Debug)]
 pub struct Chain<L = Manifest> {
@@ -30,8 +30,8 @@ pub struct Chain<L = Manifest> {
 /// The rows that are taken from one file.
 #[derive(Clone, Debug)]
 pub struct Piece<'a> {
-    /// The layer. Only the last one of a chain is sure to have its layout, its policy and its parts.
-    pub layer: &'a Manifest,
+    /// The backup. Only the last one of a chain is sure to have its layout, its policy and its parts.
+    pub backup: &'a Manifest,
     /// Its span with the file.
     pub span: &'a Span,
     /// The file.
@@ -44,53 +44,53 @@ pub struct Piece<'a> {
 /// Reads the manifests of some steps. Only the last one keeps its layout, its policy and its parts.
 pub(crate) async fn load_steps(
     storage: &Storage,
-    steps: &[Step<&Layer>],
+    steps: &[Step<&Backup>],
 ) -> Result<Vec<Step<Manifest>>, Error> {
-    let loaded = stream::iter(steps.iter().enumerate()).map(async |(at, &Step { layer, after, until })| {
-        let mut layer = storage.manifest_of(layer).await?;
+    let loaded = stream::iter(steps.iter().enumerate()).map(async |(at, &Step { backup, after, until })| {
+        let mut backup = storage.manifest_of(backup).await?;
         if at + 1 < steps.len() {
-            (layer.layout, layer.policy, layer.parts) = (None, None, Vec::new());
+            (backup.layout, backup.policy, backup.parts) = (None, None, Vec::new());
         }
-        Ok(Step { layer, after, until })
+        Ok(Step { backup, after, until })
     });
     loaded.buffered(AT_ONCE).try_collect().await
 }
 
 impl<L> Step<L> {
     pub(crate) fn as_ref(&self) -> Step<&L> {
-        Step { layer: &self.layer, after: self.after, until: self.until }
+        Step { backup: &self.backup, after: self.after, until: self.until }
     }
 }
 
 impl<'a> Step<&'a Manifest> {
     pub(crate) fn pieces(self, keys: &KeySpan) -> impl Iterator<Item = Piece<'a>> {
-        let Self { layer, after, until } = self;
-        let spans = layer.spans.iter().filter(|span| span.overlaps(keys));
+        let Self { backup, after, until } = self;
+        let spans = backup.spans.iter().filter(|span| span.overlaps(keys));
         let files = spans.flat_map(|span| span.files.iter().map(move |file| (span, file)));
-        files.map(move |(span, file)| Piece { layer, span, file, keys: keys.clone(), after, until })
+        files.map(move |(span, file)| Piece { backup, span, file, keys: keys.clone(), after, until })
     }
 }
 
 impl<L> Chain<L> {
-    /// Returns the newest layer, which has the layout and the policy of that time.
+    /// Returns the newest backup, which has the layout and the policy of that time.
     #[must_use]
     pub fn last(&self) -> &L {
-        self.steps.last().map_or(&self.base, |step| &step.layer)
+        self.steps.last().map_or(&self.base, |step| &step.backup)
     }
 }
 
-impl<'a> Chain<&'a Layer> {
-    /// Names a file that one of its layers has lost.
+impl<'a> Chain<&'a Backup> {
+    /// Names a file that one of its backups has lost.
     #[must_use]
     pub fn damage(&self) -> Option<&'a str> {
-        let layers = self.steps.iter().map(|step| step.layer);
-        [self.base].into_iter().chain(layers).find_map(|layer| layer.damage.as_deref())
+        let backups = self.steps.iter().map(|step| step.backup);
+        [self.base].into_iter().chain(backups).find_map(|backup| backup.damage.as_deref())
     }
 
     /// Reads the manifests, which name the files.
     ///
     /// # Errors
-    /// The storage does not answer, or a layer was pruned or replaced after the catalog was read.
+    /// The storage does not answer, or a backup was pruned or replaced after the catalog was read.
     pub async fn load(&self, storage: &Storage) -> Result<Chain, Error> {
         let base = storage.manifest_of(self.base).await?;
         Ok(Chain { base, timestamp: self.timestamp, steps: load_steps(storage, &self.steps).await? })
@@ -104,7 +104,7 @@ impl Chain {
         Self { timestamp: base.timestamp, base, steps: Vec::new() }
     }
 
-    /// Returns the id of a layer that leads back to this state, also after the layers were folded.
+    /// Returns the id of a backup that leads back to this state, also after the backups were folded.
     #[must_use]
     pub fn end_id(&self) -> &str {
         self.last().parts.last().map_or(&self.last().layer, |last| &last.layer)
@@ -118,7 +118,7 @@ impl Chain {
 
     /// Returns the base as a step, and then the changes.
     pub(crate) fn all_steps(&self) -> impl Iterator<Item = Step<&Manifest>> {
-        let base = Step { layer: &self.base, after: 0, until: self.base.timestamp };
+        let base = Step { backup: &self.base, after: 0, until: self.base.timestamp };
         [base].into_iter().chain(self.steps.iter().map(Step::as_ref))
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the layers that give the state at some time. Where that is ambiguous, it lists the choices and takes none.
+//! Finds the backups that give the state at some time. Where that is ambiguous, it lists the choices and takes none.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use keys::Timestamp;
 
 use crate::lineage::Lineage;
 use crate::storage::Storage;
-use crate::{Branch, Catalog, Chain, Error, Layer, Unreadable};
+use crate::{Backup, Branch, Catalog, Chain, Error, Unreadable};
 
 /// How many branches an error lists.
 const LISTED: usize = 20;
@@ -49,9 +49,9 @@ pub enum At {
 pub struct Choice {
     /// The state.
     pub at: At,
-    /// The name or the id of the cluster, if the place has several.
+    /// The name or the id of the cluster, if the destination has several.
     pub cluster: Option<String>,
-    /// Only this layer and those that lead to it count.
+    /// Only this backup and those that lead to it count.
     pub layer: Option<String>,
 }
 
@@ -60,31 +60,31 @@ impl<'a> Branch<'a> {
     #[must_use]
     pub fn intervals(&self) -> Vec<(Time, Time)> {
         let (mut intervals, mut goes_on) = (Vec::<(Time, Time)>::new(), false);
-        for (at, base) in self.bases.iter().enumerate().filter(|(_, base)| base.layer.damage.is_none()) {
-            let end = self.bases.get(at + 1).map_or(self.head, |next| next.layer);
+        for (at, base) in self.bases.iter().enumerate().filter(|(_, base)| base.backup.damage.is_none()) {
+            let end = self.bases.get(at + 1).map_or(self.head, |next| next.backup);
             let Some(chain) = self.chain_from(*base, end.timestamp) else { continue };
-            let intact = chain.steps.iter().map(|step| step.layer).take_while(|of| of.damage.is_none());
+            let intact = chain.steps.iter().map(|step| step.backup).take_while(|of| of.damage.is_none());
             let to = match (chain.damage(), &end.damage) {
                 (None, None) => end.wall_millis,
                 // From its own time on, a restore takes the next base.
                 (None, Some(_)) => end.wall_millis.saturating_sub(1),
-                (Some(_), _) => intact.last().unwrap_or(base.layer).wall_millis,
+                (Some(_), _) => intact.last().unwrap_or(base.backup).wall_millis,
             };
-            let from = intervals.pop_if(|_| goes_on).map_or(Time(base.layer.wall_millis), |(from, _)| from);
+            let from = intervals.pop_if(|_| goes_on).map_or(Time(base.backup.wall_millis), |(from, _)| from);
             intervals.push((from, Time(to).max(from)));
             goes_on = chain.damage().is_none() && end.damage.is_none();
         }
         intervals
     }
 
-    /// Returns the timestamp of a time. Timestamps follow the clock, but may run ahead of it. Between two layers, that
+    /// Returns the timestamp of a time. Timestamps follow the clock, but may run ahead of it. Between two backups, that
     /// can only lead to an earlier state.
     fn timestamp_at(&self, Time(millis): Time) -> Option<u64> {
         let first = self.bases.first()?;
-        let (mut before, base) = (first.layer.timestamp, first.layer);
+        let (mut before, base) = (first.backup.timestamp, first.backup);
         let ends = self.steps[first.steps_before..].iter().flat_map(|step| {
-            let parts = step.layer.parts.iter().map(|part| (part.timestamp, part.wall_millis));
-            let ends = parts.chain([(step.layer.timestamp, step.layer.wall_millis)]);
+            let parts = step.backup.parts.iter().map(|part| (part.timestamp, part.wall_millis));
+            let ends = parts.chain([(step.backup.timestamp, step.backup.wall_millis)]);
             ends.filter(move |(timestamp, _)| (base.timestamp..=step.until).contains(timestamp))
         });
         for (timestamp, wall_millis) in [(before, base.wall_millis)].into_iter().chain(ends) {
@@ -98,12 +98,12 @@ impl<'a> Branch<'a> {
         None
     }
 
-    /// Returns the timestamp at which a layer of this branch ends.
+    /// Returns the timestamp at which a backup of this branch ends.
     fn end_of(&self, id: &str) -> Option<u64> {
-        let bases = self.bases.iter().map(|base| (base.layer, u64::MAX));
-        bases.chain(self.steps.iter().map(|step| (step.layer, step.until))).find_map(|(layer, until)| {
-            let part = layer.parts.iter().find(|part| part.layer == id).map(|part| part.timestamp);
-            part.or((layer.id == id).then_some(layer.timestamp)).filter(|end| *end <= until)
+        let bases = self.bases.iter().map(|base| (base.backup, u64::MAX));
+        bases.chain(self.steps.iter().map(|step| (step.backup, step.until))).find_map(|(backup, until)| {
+            let part = backup.parts.iter().find(|part| part.layer == id).map(|part| part.timestamp);
+            part.or((backup.id == id).then_some(backup.timestamp)).filter(|end| *end <= until)
         })
     }
 
@@ -112,10 +112,10 @@ impl<'a> Branch<'a> {
         let (Some(first), own, other_head) = (self.bases.first(), self.head, other.head) else {
             return false;
         };
-        let age = |of: &Layer| (of.timestamp, of.wall_millis);
+        let age = |of: &Backup| (of.timestamp, of.wall_millis);
         if own.cluster_id == other_head.cluster_id {
             // A base without changes is just one moment.
-            return age(if other.steps.is_empty() { own } else { first.layer }) > age(other_head);
+            return age(if other.steps.is_empty() { own } else { first.backup }) > age(other_head);
         }
         lineage.replaced_by(&own.cluster_id).contains(&other_head.cluster_id.as_str())
     }
@@ -129,18 +129,18 @@ impl<'a> Branch<'a> {
 
 impl fmt::Display for Branch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Layer { cluster_id, cluster_name, .. } = self.head;
+        let Backup { cluster_id, cluster_name, .. } = self.head;
         write!(f, "--layer {}: cluster {cluster_id}", self.head.end_id())?;
         if !cluster_name.is_empty() {
             write!(f, " ({})", cluster_name.escape_debug())?;
         }
         let intervals = self.intervals();
         intervals.iter().try_for_each(|(from, to)| write!(f, ", from {from} to {to}"))?;
-        let mut layers = self.bases.iter().map(|base| base.layer).chain(self.changes());
-        match layers.find_map(|layer| layer.damage.as_ref()) {
+        let mut backups = self.bases.iter().map(|base| base.backup).chain(self.changes());
+        match backups.find_map(|backup| backup.damage.as_ref()) {
             _ if self.bases.is_empty() => {
-                let missing = self.steps.first().map_or("", |first| &first.layer.parent);
-                write!(f, ", cannot be restored because layer {missing} is missing")
+                let missing = self.steps.first().map_or("", |first| &first.backup.parent);
+                write!(f, ", cannot be restored because backup {missing} is missing")
             }
             Some(damage) if intervals.is_empty() => write!(f, ", cannot be restored because {damage}"),
             Some(damage) => write!(f, ", but {damage}"),
@@ -158,7 +158,7 @@ impl Catalog {
     /// Returns the branches of the cluster with this name or id, or of all clusters.
     #[must_use]
     pub fn branches_of(&self, cluster: Option<&str>) -> Vec<Branch<'_>> {
-        let is_meant = |of: &Layer| {
+        let is_meant = |of: &Backup| {
             cluster.is_none_or(|cluster| {
                 of.cluster_id.eq_ignore_ascii_case(cluster) || of.cluster_name == cluster
             })
@@ -166,7 +166,7 @@ impl Catalog {
         self.branches().into_iter().filter(|branch| is_meant(branch.head)).collect()
     }
 
-    /// Returns the error for a place without a branch of this cluster.
+    /// Returns the error for a destination without a branch of this cluster.
     #[must_use]
     pub fn lacks(&self, cluster: Option<&str>) -> Error {
         let all = self.branches();
@@ -175,7 +175,7 @@ impl Catalog {
             (None, Some(cluster)) if !all.is_empty() => {
                 refused(&format!("no backup is of {cluster:?}. There are:"), &all.iter().collect::<Vec<_>>())
             }
-            _ => Error::NoChoice("there is no backup in this place".to_owned()),
+            _ => Error::NoChoice("there is no backup in this destination".to_owned()),
         }
     }
 
@@ -193,15 +193,15 @@ impl Catalog {
                 .is_none_or(|name| plain.as_ref().is_some_and(|of| of.cluster_name == *name))
                 || branches.iter().any(|of| of.head.cluster_id == folder.cluster_id)
         };
-        // The name of a cluster without a readable layer is not known. If it has begun since, it may be the successor.
+        // The name of a cluster without a readable backup is not known. If it has begun since, it may be the successor.
         let end = branches.iter().map(|branch| branch.head.wall_millis).max().unwrap_or(0);
         let is_named = branches.iter().any(|of| Some(&of.head.cluster_name) == choice.cluster.as_ref());
         let mut unknown = BTreeMap::<_, bool>::new();
         for of in self.unreadable.iter().filter(|of| is_named && !lineage.knows(&of.folder.cluster_id)) {
             *unknown.entry(&of.folder.cluster_id).or_insert(true) &= of.modified > end;
         }
-        // An older kvctl may have written plain layers in between the encrypted ones.
-        let is_outdated = |plain: &Layer| {
+        // An older kvctl may have written plain backups in between the encrypted ones.
+        let is_outdated = |plain: &Backup| {
             branches.iter().any(|Branch { head, .. }| {
                 head.wall_millis > plain.wall_millis
                     && (head.cluster_id == plain.cluster_id
@@ -215,14 +215,14 @@ impl Catalog {
         };
         match self.unreadable.iter().find(matters) {
             Some(Unreadable { folder, why, .. }) => Err(Error::Unreadable(format!(
-                "{why}. It may be the newest layer: delete its folder, or restore with --at, an id for --cluster, or --without {}",
+                "{why}. It may be the newest backup: delete its folder, or restore with --at, an id for --cluster, or --without {}",
                 folder.layer
             ))),
             None => Ok(()),
         }
     }
 
-    /// Returns the layers for the chosen state, with their manifests.
+    /// Returns the backups for the chosen state, with their manifests.
     ///
     /// # Errors
     /// No state fits, or several do. Or the storage has failed.
@@ -231,15 +231,15 @@ impl Catalog {
         self.find(choice)?.1.load(storage).await
     }
 
-    /// Returns the branch with the latest state of a cluster, and the layers for that state.
+    /// Returns the branch with the latest state of a cluster, and the backups for that state.
     ///
     /// # Errors
     /// No state fits, or several do.
-    pub fn latest(&self, cluster: Option<&str>) -> Result<(Branch<'_>, Chain<&Layer>), Error> {
+    pub fn latest(&self, cluster: Option<&str>) -> Result<(Branch<'_>, Chain<&Backup>), Error> {
         self.find(&Choice { at: At::Latest, cluster: cluster.map(str::to_owned), layer: None })
     }
 
-    fn find(&self, choice: &Choice) -> Result<(Branch<'_>, Chain<&Layer>), Error> {
+    fn find(&self, choice: &Choice) -> Result<(Branch<'_>, Chain<&Backup>), Error> {
         let branches = self.branches_of(choice.cluster.as_deref());
         if branches.is_empty() {
             return Err(self.lacks(choice.cluster.as_deref()));
@@ -248,7 +248,8 @@ impl Catalog {
         self.check_readable(&branches, choice, &lineage)?;
         let mut found = Vec::new();
         for branch in &branches {
-            let end = choice.layer.as_ref().map_or(Some(branch.head.timestamp), |layer| branch.end_of(layer));
+            let end =
+                choice.layer.as_ref().map_or(Some(branch.head.timestamp), |backup| branch.end_of(backup));
             let timestamp = match choice.at {
                 At::Latest
                     if choice.layer.is_none()
@@ -264,9 +265,9 @@ impl Catalog {
                 timestamp.filter(|found| Some(*found) <= end).map(|found| (branch, branch.chain(found))),
             );
         }
-        // Before a fork, all branches have the same layers.
+        // Before a fork, all branches have the same backups.
         let id =
-            |chain: &Option<Chain<&Layer>>| chain.as_ref().map(|of| (of.last().id.clone(), of.timestamp));
+            |chain: &Option<Chain<&Backup>>| chain.as_ref().map(|of| (of.last().id.clone(), of.timestamp));
         let all: Vec<_> = branches.iter().collect();
         let is_copy = |branch: &Branch<'_>| branches.iter().any(|source| branch.copies(source, &lineage));
         match &found[..] {
@@ -280,9 +281,9 @@ impl Catalog {
             {
                 Ok(((*branch).clone(), chain.clone()))
             }
-            [_] => Err(refused("a layer that this state needs is missing. Choose another one:", &all)),
+            [_] => Err(refused("a backup that this state needs is missing. Choose another one:", &all)),
             _ => Err(refused(
-                "several clusters, or copies of one, have written to this place. Choose with --cluster or --layer:",
+                "several clusters, or copies of one, have written to this destination. Choose with --cluster or --layer:",
                 &found.iter().map(|(branch, _)| *branch).collect::<Vec<_>>(),
             )),
         }

@@ -18,7 +18,7 @@ fn advice(cause: &object_store::Error) -> &'static str {
 /// Why a backup or a restore has failed.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// The place, its credentials or the keys are not given rightly.
+    /// The destination, its credentials or the keys are not given rightly.
     #[error("{0}")]
     Setting(String),
     /// The storage has refused a call, or does not answer.
@@ -39,13 +39,13 @@ pub enum Error {
         /// What is wrong with it.
         flaw: Flaw,
     },
-    /// The place has no state that fits, or several.
+    /// The destination has no state that fits, or several.
     #[error("{0}")]
     NoChoice(String),
     /// A cluster would begin its backups beside those of another one that is not its ancestor.
     #[error(
-        "nothing was written, because this place has the backups of cluster {other} {}, and this cluster was not \
-         restored from them. Restore them if they are the data that you need. Otherwise choose another place or \
+        "nothing was written, because this destination has the backups of cluster {other} {}, and this cluster was not \
+         restored from them. Restore them if they are the data that you need. Otherwise choose another destination or \
          --name, or set --beside-others",
         if name.is_empty() { "without a name".to_owned() } else { format!("under the same name {name:?}") }
     )]
@@ -58,13 +58,13 @@ pub enum Error {
     /// A manifest that matters cannot be used.
     #[error("{0}")]
     Unreadable(String),
-    /// The cluster no longer has the versions that a layer needs.
+    /// The cluster no longer has the versions that a backup needs.
     #[error(
-        "the cluster no longer has the old versions that this layer needs: repeat the command to begin anew"
+        "the cluster no longer has the old versions that this backup needs: repeat the command to begin anew"
     )]
     TooOld,
     /// The bookmark has ended during a run.
-    #[error("the bookmark of this place has ended: check that no member is short of space")]
+    #[error("the bookmark of this destination has ended: check that no member is short of space")]
     BookmarkEnded,
     /// Another worker has got in between.
     #[error("another worker keeps changing {0}: stop one of them")]

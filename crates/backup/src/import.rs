@@ -1,7 +1,7 @@
 //! Restores the keys of one prefix into a cluster that runs, with ordinary writes.
 //!
 //! A progress key within the target records how far the import is. Every write is conditional on its version, and a
-//! resumed import changes that first. Otherwise the late write of a dead worker could undo a later layer.
+//! resumed import changes that first. Otherwise the late write of a dead worker could undo a later backup.
 
 use bytes::Bytes;
 use prost::Message;
@@ -88,8 +88,8 @@ impl<'a, T: Target> Import<'a, T> {
     /// Returns the state that an interrupted import was writing. The latest one may be another by now.
     #[must_use]
     pub fn resumes(&self) -> Option<Choice> {
-        let Progress { layer, timestamp, .. } = self.resumed.as_ref()?;
-        Some(Choice { at: At::Timestamp(*timestamp), cluster: None, layer: Some(layer.clone()) })
+        let Progress { layer: backup, timestamp, .. } = self.resumed.as_ref()?;
+        Some(Choice { at: At::Timestamp(*timestamp), cluster: None, layer: Some(backup.clone()) })
     }
 
     /// Returns the pieces that are still to be written.
@@ -110,7 +110,7 @@ impl<'a, T: Target> Import<'a, T> {
                 "an interrupted restore was writing there from another base: delete its keys, and begin anew",
             ));
         }
-        // If the layers were folded since, all are written again. Each key still ends with its last version.
+        // If the backups were folded since, all are written again. Each key still ends with its last version.
         Ok(pieces.split_off(done.unwrap_or(0)))
     }
 
@@ -126,9 +126,9 @@ impl<'a, T: Target> Import<'a, T> {
     ) -> Result<u64, Error> {
         let (pieces, mut changes) = (self.pieces(chain)?, 0);
         let file = self.resumed.as_ref().map(|resumed| resumed.file.clone()).unwrap_or_default();
-        let (layer, base) = (chain.end_id().to_owned(), chain.base.layer.clone());
+        let (backup, base) = (chain.end_id().to_owned(), chain.base.layer.clone());
         let mut progress =
-            Progress { layer, timestamp: chain.timestamp, prefix: self.prefix.clone(), file, base };
+            Progress { layer: backup, timestamp: chain.timestamp, prefix: self.prefix.clone(), file, base };
         if self.resumed.is_none() || !planted(Mutant::DeadWorkerWrites) {
             self.record(Some(&progress)).await?;
         }

@@ -1,5 +1,5 @@
-//! How the clusters in a place descend from each other. A restore or a recovery gives a cluster a new id, and its result
-//! may take the place of its source, or be a copy for a drill while the source lives on.
+//! How the clusters in a destination descend from each other. A restore or a recovery gives a cluster a new id, and its
+//! result may take the place of its source, or be a copy for a drill while the source lives on.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use proto::admin::v1::Origin;
 
 use crate::mutant::{Mutant, planted};
 use crate::worker::MAX_CLOCK_SKEW;
-use crate::{Catalog, Layer};
+use crate::{Backup, Catalog};
 
 /// In milliseconds.
 const DAY: u64 = 86_400_000;
@@ -16,24 +16,24 @@ const SILENCE: u64 = 7 * DAY;
 /// The same for a source without a name, which nothing tells apart from its copy. It may take one backup a month.
 const UNNAMED_SILENCE: u64 = 35 * DAY;
 
-/// What the layers of one cluster say about it.
+/// What the backups of one cluster say about it.
 #[derive(Clone, Copy, Default)]
 struct Life<'a> {
     /// The last name that it was given. Empty if it never had one.
     name: &'a str,
     origin: Option<&'a Origin>,
-    /// The time of its newest layer, in milliseconds since 1970.
+    /// The time of its newest backup, in milliseconds since 1970.
     last: u64,
 }
 
-/// The clusters in a place, by their id.
+/// The clusters in a destination, by their id.
 pub(crate) struct Lineage<'a>(BTreeMap<&'a str, Life<'a>>);
 
 impl<'a> Lineage<'a> {
     pub(crate) fn of(catalog: &'a Catalog) -> Self {
         let mut lives = BTreeMap::<_, Life<'_>>::new();
-        for Layer { cluster_id, cluster_name, origin, wall_millis, .. } in
-            catalog.plain_layers().chain(&catalog.layers)
+        for Backup { cluster_id, cluster_name, origin, wall_millis, .. } in
+            catalog.plain_backups().chain(&catalog.backups)
         {
             let life = lives.entry(cluster_id.as_str()).or_default();
             (life.origin, life.last) = (origin.as_deref(), life.last.max(*wall_millis));
@@ -44,7 +44,7 @@ impl<'a> Lineage<'a> {
         Self(lives)
     }
 
-    /// Returns whether a cluster has a layer that tells its name.
+    /// Returns whether a cluster has a backup that tells its name.
     pub(crate) fn knows(&self, cluster_id: &str) -> bool {
         self.0.contains_key(cluster_id)
     }
@@ -66,12 +66,12 @@ impl<'a> Lineage<'a> {
         line
     }
 
-    /// Returns the ancestors of a cluster with this origin, whether or not they have layers that can be read.
+    /// Returns the ancestors of a cluster with this origin, whether or not they have backups that can be read.
     pub(crate) fn ancestors_by(&self, origin: Option<&'a Origin>) -> Vec<&'a str> {
         self.line(origin).into_iter().map(|(id, _)| id).collect()
     }
 
-    /// Returns the ancestors of a cluster that has layers.
+    /// Returns the ancestors of a cluster that has backups.
     pub(crate) fn ancestors(&self, cluster_id: &str) -> Vec<&'a str> {
         self.ancestors_by(self.0.get(cluster_id).and_then(|life| life.origin))
     }
@@ -82,15 +82,15 @@ impl<'a> Lineage<'a> {
         self.ancestors(cluster_id).into_iter().filter(|id| name(id) == name(cluster_id)).collect()
     }
 
-    /// Returns the ancestors whose place a cluster has taken, the latest first. They had its name, and have stored
-    /// nothing since they were restored or recovered, which is at least `silence` before its newest layer.
+    /// Returns the ancestors whose destination a cluster has taken, the latest first. They had its name, and have stored
+    /// nothing since they were restored or recovered, which is at least `silence` before its newest backup.
     fn ended(&self, cluster_id: &str, silence: u64) -> Vec<&'a str> {
         let Some(heir) = self.0.get(cluster_id) else { return Vec::new() };
         let line = self.line(heir.origin).into_iter();
         let known = line.filter_map(|(id, origin)| Some((id, self.0.get(id)?, origin)));
         let ended = known.take_while(|(id, life, origin)| {
             let is_recovery = !origin.superseded.is_empty();
-            // A recovery follows the last layer within moments, so the clocks matter there.
+            // A recovery follows the last backup within moments, so the clocks matter there.
             let skew = if is_recovery { MAX_CLOCK_SKEW } else { 0 };
             let silence = if heir.name.is_empty() && !is_recovery { UNNAMED_SILENCE } else { silence };
             *id != cluster_id
@@ -107,13 +107,13 @@ impl<'a> Lineage<'a> {
         self.ended(cluster_id, 0)
     }
 
-    /// Returns those of them whose layers now count as its own. Until a source has been silent for long, it may only be
+    /// Returns those of them whose backups now count as its own. Until a source has been silent for long, it may only be
     /// waiting for its next backup.
     pub(crate) fn former_ids(&self, cluster_id: &str) -> Vec<&'a str> {
         self.ended(cluster_id, if planted(Mutant::SourcePrunedAtOnce) { 0 } else { SILENCE })
     }
 
-    /// Returns the cluster with this name that has stored a layer last.
+    /// Returns the cluster with this name that has stored a backup last.
     pub(crate) fn newest_named(&self, name: &str) -> Option<&'a str> {
         self.0
             .iter()
@@ -124,7 +124,7 @@ impl<'a> Lineage<'a> {
 }
 
 impl Catalog {
-    /// Returns the cluster whose place this one has taken after a restore or a recovery, if that has layers here.
+    /// Returns the cluster whose destination this one has taken after a restore or a recovery, if that has backups here.
     #[must_use]
     pub fn predecessor(&self, cluster_id: &str) -> Option<&str> {
         Lineage::of(self).replaced_by(cluster_id).first().copied()

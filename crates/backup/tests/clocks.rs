@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::Checked;
 use crate::cluster::CLUSTER_ID;
-use crate::places::{open, restored, take};
+use crate::destinations::{open, restored, take};
 
 const RUNS: u32 = 6;
 const HOUR: u64 = 3_600_000;

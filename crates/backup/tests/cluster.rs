@@ -228,8 +228,8 @@ impl Model {
 
     async fn call<T>(&self, call: impl FnOnce(&mut State) -> Result<T, Error>) -> Result<T, Error> {
         tokio::task::yield_now().await;
-        let answer = call(&mut *self.step()?)?;
-        self.step().map(|_| answer)
+        let response = call(&mut *self.step()?)?;
+        self.step().map(|_| response)
     }
 }
 

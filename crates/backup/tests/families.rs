@@ -1,4 +1,4 @@
-//! Places that a cluster shares with those that were restored from it, and with strangers.
+//! Destinations that a cluster shares with those that were restored from it, and with strangers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use proto::backup::v1::Verification;
 
 use crate::bucket::Bucket;
 use crate::cluster::{CLUSTER_ID, Model, NAME};
-use crate::places::{DAY, open, take};
+use crate::destinations::{DAY, open, take};
 use crate::{Checked, ensure};
 
-/// Returns the place in a bucket with a key for each digit.
+/// Returns the destination in a bucket with a key for each digit.
 fn with_keys(bucket: &Arc<Bucket>, digits: &str) -> Storage {
     let lines = Vec::from_iter(digits.chars().map(|digit| digit.to_string().repeat(64)));
     Storage::on(
@@ -33,7 +33,7 @@ async fn chosen(storage: &Storage, at: At, cluster: Option<&str>) -> Result<Stri
 
 async fn count(storage: &Storage, cluster_id: &str) -> usize {
     let catalog = storage.catalog(Some(cluster_id)).await.unwrap();
-    catalog.layers.len() + catalog.unreadable.len()
+    catalog.backups.len() + catalog.unreadable.len()
 }
 
 /// Takes a base after some days, and keeps so many.
@@ -68,7 +68,7 @@ async fn check_keys() -> Checked {
     Ok(())
 }
 
-/// A copy backs up beside its source for weeks. Its name tells it apart, or a later layer of the source does.
+/// A copy backs up beside its source for weeks. Its name tells it apart, or a later backup of the source does.
 async fn check_drill(name: &str, source_goes_on: bool) -> Checked {
     let (source, _, storage) = open(2);
     go_on(&source, &storage, 0, 9).await?;
@@ -77,11 +77,11 @@ async fn check_drill(name: &str, source_goes_on: bool) -> Checked {
     if source_goes_on {
         go_on(&source, &storage, 1, 9).await?;
     }
-    let layers = count(&storage, CLUSTER_ID).await;
+    let backups = count(&storage, CLUSTER_ID).await;
     for _ in 0..3 {
         go_on(&copy, &storage, 10, 1).await?;
     }
-    ensure(count(&storage, CLUSTER_ID).await == layers, "a copy has pruned its source")?;
+    ensure(count(&storage, CLUSTER_ID).await == backups, "a copy has pruned its source")?;
     for at in [At::Latest, At::Time(Time(copy.wall_time().0 - DAY / 2))] {
         let refused =
             matches!(chosen(&storage, at, None).await, Err(Error::NoChoice(why)) if why.contains(CLUSTER_ID));
@@ -97,10 +97,10 @@ async fn check_former_ids() -> Checked {
     go_on(&first, &storage, 2, 9).await?;
     // It has been silent for long already, as with monthly backups.
     first.pass(10 * DAY);
-    let (second, layers) = (first.restored('1', NAME), count(&storage, CLUSTER_ID).await);
+    let (second, backups) = (first.restored('1', NAME), count(&storage, CLUSTER_ID).await);
     go_on(&second, &storage, 0, 1).await?;
     go_on(&second, &storage, 2, 1).await?;
-    ensure(count(&storage, CLUSTER_ID).await == layers, "a source that may live on was pruned")?;
+    ensure(count(&storage, CLUSTER_ID).await == backups, "a source that may live on was pruned")?;
     let (third, moment) = (second.recovered('2'), Time(second.wall_time().0 - DAY / 2));
     go_on(&third, &storage, 8, 9).await?;
     ensure(
@@ -116,7 +116,7 @@ async fn check_former_ids() -> Checked {
 }
 
 #[tokio::test]
-async fn only_a_new_place_needs_the_choice_to_have_no_key() {
+async fn only_a_new_destination_needs_the_choice_to_have_no_key() {
     let (source, _, storage) = open(4);
     let run =
         async |of: &Model| Worker::new(of, &storage, Options::default(), &|_| {}).run(Wanted::Changes).await;
@@ -160,7 +160,7 @@ async fn mixed(keys: &str) -> (Model, Arc<Bucket>) {
 }
 
 #[tokio::test]
-async fn a_place_with_plain_layers_in_between_goes_on_with_its_key() {
+async fn a_destination_with_plain_backups_in_between_goes_on_with_its_key() {
     let (heir, bucket) = mixed("").await;
     let (keyed, keyless) = (with_keys(&bucket, "a"), with_keys(&bucket, ""));
     take(&heir, &keyless, Wanted::Changes).await.unwrap_err();
@@ -169,13 +169,13 @@ async fn a_place_with_plain_layers_in_between_goes_on_with_its_key() {
 
     go_on(&heir, &keyed, 1, 2).await.unwrap();
     assert_eq!(chosen(&keyed, At::Latest, None).await.unwrap(), heir.id);
-    assert_eq!(keyless.catalog(None).await.unwrap().layers.len(), 2);
+    assert_eq!(keyless.catalog(None).await.unwrap().backups.len(), 2);
     go_on(&heir, &keyed, 2, 2).await.unwrap();
-    assert_eq!(keyless.catalog(None).await.unwrap().layers, []);
+    assert_eq!(keyless.catalog(None).await.unwrap().backups, []);
 }
 
 #[tokio::test]
-async fn a_place_with_two_keys_goes_on_with_either() {
+async fn a_destination_with_two_keys_goes_on_with_either() {
     for keys in ["a", "b", "ab"] {
         let (heir, bucket) = mixed("b").await;
         take(&heir, &with_keys(&bucket, "c"), Wanted::Changes).await.unwrap_err();

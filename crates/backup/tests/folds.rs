@@ -1,4 +1,4 @@
-//! A log whose hours were folded, and whose single layers are gone. A catalog keeps little of it.
+//! A log whose hours were folded, and whose single backups are gone. A catalog keeps little of it.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use proto::backup::v1::Manifest;
 
 use crate::bucket::Bucket;
 use crate::cluster::{CLUSTER_ID, Model};
-use crate::places::{open, take};
+use crate::destinations::{open, take};
 use crate::restore;
 
 const HOUR: u64 = 3_600_000;
@@ -23,17 +23,17 @@ struct Log {
     clone: Model,
     bucket: Arc<Bucket>,
     storage: Storage,
-    /// The layers as they were taken. The middle of the first hour has a second base.
-    layers: Vec<Manifest>,
+    /// The backups as they were taken. The middle of the first hour has a second base.
+    backups: Vec<Manifest>,
 }
 
 impl Log {
     async fn take(seed: u64, per_hour: u64) -> Result<Self, String> {
-        let ((cluster, bucket, storage), mut layers, mut clone) = (open(seed), Vec::new(), None);
+        let ((cluster, bucket, storage), mut backups, mut clone) = (open(seed), Vec::new(), None);
         cluster.pass(HOUR - cluster.wall_time().0 % HOUR + 1_000);
         for number in 0..=HOURS * per_hour {
             let wanted = if number == per_hour / 2 { Wanted::Base } else { Wanted::Changes };
-            layers.push(take(&cluster, &storage, wanted).await?);
+            backups.push(take(&cluster, &storage, wanted).await?);
             if number == per_hour * 3 / 2 {
                 clone = Some(cluster.cloned(seed));
             }
@@ -43,12 +43,12 @@ impl Log {
         assert_eq!(folded.len() as u64, HOURS);
         let later = Time(cluster.wall_time().0 + 4 * HOUR);
         prune(&storage, CLUSTER_ID, later, None).await.map_err(|error| error.to_string())?;
-        Ok(Self { cluster, clone: clone.unwrap(), bucket, storage, layers })
+        Ok(Self { cluster, clone: clone.unwrap(), bucket, storage, backups })
     }
 }
 
 #[tokio::test]
-async fn a_catalog_does_not_grow_with_the_layers_that_were_folded() {
+async fn a_catalog_does_not_grow_with_the_backups_that_were_folded() {
     let mut sizes = Vec::new();
     for per_hour in [6, 60] {
         let log = Log::take(1, per_hour).await.unwrap();
@@ -68,15 +68,15 @@ async fn upkeep_reads_no_manifest_again() {
 }
 
 #[tokio::test]
-async fn each_folded_layer_can_be_chosen_by_its_id_and_by_its_time() {
-    let Log { cluster, storage, layers, .. } = Log::take(3, 6).await.unwrap();
-    for layer in layers {
-        for (at, id) in [(At::Latest, Some(layer.layer)), (At::Time(Time(layer.wall_millis)), None)] {
+async fn each_folded_backup_can_be_chosen_by_its_id_and_by_its_time() {
+    let Log { cluster, storage, backups, .. } = Log::take(3, 6).await.unwrap();
+    for backup in backups {
+        for (at, id) in [(At::Latest, Some(backup.layer)), (At::Time(Time(backup.wall_millis)), None)] {
             let (mut catalog, choice) =
                 (storage.catalog(None).await.unwrap(), Choice { at, cluster: None, layer: id });
             let chain = catalog.choose(&storage, &choice).await.unwrap();
-            assert_eq!(chain.timestamp, layer.timestamp, "{choice:?}");
-            assert_eq!(restore(&storage, &chain).await.unwrap(), cluster.keys_at(layer.timestamp));
+            assert_eq!(chain.timestamp, backup.timestamp, "{choice:?}");
+            assert_eq!(restore(&storage, &chain).await.unwrap(), cluster.keys_at(backup.timestamp));
         }
     }
 }
@@ -95,12 +95,12 @@ async fn a_clone_goes_on_from_within_a_folded_hour() {
 }
 
 #[tokio::test]
-async fn a_layer_that_goes_after_the_catalog_was_read_fails_the_choice() {
-    let Log { bucket, storage, layers, .. } = Log::take(5, 6).await.unwrap();
+async fn a_backup_that_goes_after_the_catalog_was_read_fails_the_choice() {
+    let Log { bucket, storage, backups, .. } = Log::take(5, 6).await.unwrap();
     let [mut first, mut second] =
         [storage.catalog(None).await.unwrap(), storage.catalog(None).await.unwrap()];
-    let inner = &layers[15];
-    let fold = first.layers.iter().find(|layer| layer.timestamp > inner.timestamp).unwrap().id.clone();
+    let inner = &backups[15];
+    let fold = first.backups.iter().find(|backup| backup.timestamp > inner.timestamp).unwrap().id.clone();
     bucket.objects.delete(&bucket.paths(&format!("{fold}/manifest")).await[0]).await.unwrap();
     let choice = |at| Choice { at, cluster: None, layer: None };
     let latest = first.choose(&storage, &choice(At::Latest)).await.unwrap_err().to_string();
@@ -111,15 +111,15 @@ async fn a_layer_that_goes_after_the_catalog_was_read_fails_the_choice() {
 
 #[tokio::test]
 async fn a_slow_clock_at_the_end_of_an_hour_leads_to_no_later_state() {
-    let ((cluster, _, storage), mut layers) = (open(6), Vec::new());
+    let ((cluster, _, storage), mut backups) = (open(6), Vec::new());
     let hour = cluster.wall_time().0.next_multiple_of(HOUR);
     for minute in [1, 10, 40, 50, 31, 70] {
         cluster.set_wall_time(Time(hour + minute * HOUR / 60));
-        layers.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
+        backups.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
     }
     cluster.worker(&storage).fold(CLUSTER_ID).await.unwrap();
     prune(&storage, CLUSTER_ID, Time(hour + 5 * HOUR), None).await.unwrap();
-    let choice = Choice { at: At::Time(Time(layers[2].wall_millis)), cluster: None, layer: None };
+    let choice = Choice { at: At::Time(Time(backups[2].wall_millis)), cluster: None, layer: None };
     let chain = storage.catalog(None).await.unwrap().choose(&storage, &choice).await.unwrap();
-    assert_eq!(chain.timestamp, layers[2].timestamp);
+    assert_eq!(chain.timestamp, backups[2].timestamp);
 }

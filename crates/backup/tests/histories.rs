@@ -22,10 +22,10 @@ async fn work(cluster: &Model, storage: &Storage, kind: u8) -> Result<(Report, u
     let (worker, mut complete) = (cluster.worker(storage), cluster.clock());
     let report = worker.run(if kind < 3 { Wanted::Base } else { Wanted::Changes }).await?;
     if kind >= 7 {
-        let mut layers = 0..2;
-        let stored = |layer: &proto::backup::v1::Manifest| {
-            complete = layer.timestamp;
-            layers.next().is_some()
+        let mut backups = 0..2;
+        let stored = |backup: &proto::backup::v1::Manifest| {
+            complete = backup.timestamp;
+            backups.next().is_some()
         };
         worker.follow(Duration::from_millis(2), stored).await?;
         worker.fold(CLUSTER_ID).await?;
@@ -92,7 +92,7 @@ async fn compare(cluster: &Model, storage: &Storage, promised: &[(Time, u64)], r
     }
     for branch in catalog.branches() {
         let Some(base) = branch.bases.get(rng.random_range(0..branch.bases.len().max(1))) else { continue };
-        let timestamp = rng.random_range(base.layer.timestamp..=branch.head.timestamp);
+        let timestamp = rng.random_range(base.backup.timestamp..=branch.head.timestamp);
         for chain in
             [timestamp, branch.head.timestamp].into_iter().filter_map(|at| branch.chain_from(*base, at))
         {

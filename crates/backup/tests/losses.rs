@@ -1,4 +1,4 @@
-//! Layers whose manifest is there, but not all of their files.
+//! Backups whose manifest is there, but not all of their files.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use proto::backup::v1::Manifest;
 
 use crate::bucket::Bucket;
 use crate::cluster::CLUSTER_ID;
-use crate::places::{DAY, open, restored, take};
+use crate::destinations::{DAY, open, restored, take};
 use crate::{Checked, ensure};
 
-async fn lose_file(bucket: &Bucket, layer: &Manifest) {
-    for file in layer.spans.iter().flat_map(|span| &span.files).take(1) {
+async fn lose_file(bucket: &Bucket, backup: &Manifest) {
+    for file in backup.spans.iter().flat_map(|span| &span.files).take(1) {
         for path in bucket.paths(&file.name).await {
             bucket.objects.delete(&path).await.unwrap();
         }
@@ -45,15 +45,15 @@ async fn exactly_the_times_that_can_be_restored_are_offered() {
     let plan =
         [Wanted::Base, Wanted::Changes, Wanted::Changes, Wanted::Base, Wanted::Changes, Wanted::Changes];
     for lost in 0..plan.len() {
-        let ((cluster, bucket, storage), mut layers) = (open(2), Vec::new());
+        let ((cluster, bucket, storage), mut backups) = (open(2), Vec::new());
         for wanted in plan {
             cluster.pass(10_000);
-            layers.push(take(&cluster, &storage, wanted).await.unwrap());
+            backups.push(take(&cluster, &storage, wanted).await.unwrap());
         }
         assert_eq!(intervals(&storage).await.len(), 1);
-        lose_file(&bucket, &layers[lost]).await;
+        lose_file(&bucket, &backups[lost]).await;
         let offered = intervals(&storage).await;
-        for time in layers.iter().map(|layer| Time(layer.wall_millis)) {
+        for time in backups.iter().map(|backup| Time(backup.wall_millis)) {
             let is_offered = offered.iter().any(|(from, to)| (*from..=*to).contains(&time));
             assert_eq!(is_offered, restored(&storage, At::Time(time), None).await.is_ok(), "{lost}: {time}");
         }

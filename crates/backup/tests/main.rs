@@ -6,13 +6,13 @@
 mod bucket;
 mod clocks;
 mod cluster;
+mod destinations;
 mod families;
 mod folds;
 mod histories;
 mod import;
 mod keyspace;
 mod losses;
-mod places;
 mod rot;
 mod schedules;
 
@@ -49,8 +49,8 @@ async fn restore(storage: &Storage, chain: &Chain) -> Result<Keys, Error> {
 async fn check_all(seeds: std::ops::Range<u64>) -> Checked {
     for seed in seeds {
         let checked = async {
-            places::check_fork(seed).await?;
-            places::check_swapped_files(seed).await?;
+            destinations::check_fork(seed).await?;
+            destinations::check_swapped_files(seed).await?;
             rot::check_replaced_manifest(seed).await?;
             clocks::check(seed).await?;
             import::check(seed).await?;

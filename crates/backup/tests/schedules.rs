@@ -1,4 +1,4 @@
-//! Several schedules of one cluster: with one place, and with two places that have the same name.
+//! Several schedules of one cluster: with one destination, and with two destinations that have the same name.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use backup::worker::{Cluster, Wanted, bookmarks_of};
 use backup::{At, Time};
 
 use crate::cluster::{CLUSTER_ID, Model, NAME};
-use crate::places::{DAY, open, restored, take};
+use crate::destinations::{DAY, open, restored, take};
 use crate::{Checked, ensure};
 
 fn days(count: u64) -> Option<Duration> {
@@ -46,8 +46,11 @@ pub async fn check() -> Checked {
     for round in 0..3 {
         for storage in [&one, &other] {
             cluster.pass(DAY);
-            let layer = take(&cluster, storage, Wanted::Changes).await?;
-            ensure(layer.after.is_some() == (round > 0), "a place has lost its bookmark to another one")?;
+            let backup = take(&cluster, storage, Wanted::Changes).await?;
+            ensure(
+                backup.after.is_some() == (round > 0),
+                "a destination has lost its bookmark to another one",
+            )?;
         }
     }
     Ok(())
@@ -84,7 +87,7 @@ async fn a_schedule_counts_under_a_former_id_until_it_runs_again() {
 }
 
 #[tokio::test]
-async fn places_that_keep_losing_their_layers_hold_only_a_few_bookmarks() {
+async fn destinations_that_keep_losing_their_backups_hold_only_a_few_bookmarks() {
     let (cluster, _, lasting) = open(6);
     for seed in 0..20 {
         assert_eq!(take(&cluster, &lasting, Wanted::Changes).await.unwrap().after.is_some(), seed > 0);
@@ -101,12 +104,12 @@ async fn places_that_keep_losing_their_layers_hold_only_a_few_bookmarks() {
 /// This was written when such records were new. It must never be replaced.
 #[tokio::test]
 async fn a_stored_record_of_a_schedule_is_obeyed() {
-    let (cluster, place) = (open(7).0, tempfile::tempdir().unwrap());
-    let records = place.path().join(CLUSTER_ID).join("schedules");
+    let (cluster, destination) = (open(7).0, tempfile::tempdir().unwrap());
+    let records = destination.path().join(CLUSTER_ID).join("schedules");
     std::fs::create_dir_all(&records).unwrap();
     std::fs::copy("tests/samples/schedule", records.join("a".repeat(32))).unwrap();
     let storage =
-        Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
+        Storage::open(destination.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
     let kept_for = prune(&storage, CLUSTER_ID, cluster.wall_time(), days(1)).await.unwrap().kept_for.unwrap();
     assert_eq!((kept_for.name.as_str(), kept_for.keep_for_millis), ("30d", Some(30 * DAY)));
 }

@@ -1,9 +1,9 @@
 //! The actions that the operator can carry out.
 
-use crate::founding::Origin;
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Uid};
 use crate::jobs::Task;
 use crate::layout::LayoutChange;
+use crate::origin::Origin;
 use crate::recover::Accepted;
 use crate::regions::RegionsChange;
 
@@ -63,11 +63,11 @@ pub enum Action {
     RecordRecovery(Accepted),
     /// Records in the status that the recovery is over, whether or not it has succeeded.
     RecordRecoveryEnd,
-    /// Records in the status the cluster that a restore or a recovery has founded.
-    RecordFounded {
+    /// Records in the status the cluster that a restore or a recovery has created.
+    RecordNewCluster {
         /// The id that its nodes report.
         cluster_id: ClusterId,
-        /// How it was founded.
+        /// How it was created.
         origin: Origin,
     },
     /// Creates a Job.
@@ -205,7 +205,7 @@ impl Action {
                 | Self::RecordRestore { .. }
                 | Self::RecordRecovery(_)
                 | Self::RecordRecoveryEnd
-                | Self::RecordFounded { .. }
+                | Self::RecordNewCluster { .. }
                 | Self::RecordAvailable
         )
     }
@@ -229,7 +229,7 @@ impl Action {
             Self::RecordRestore { .. } => "record-restore",
             Self::RecordRecovery(_) => "record-recovery",
             Self::RecordRecoveryEnd => "record-recovery-end",
-            Self::RecordFounded { .. } => "record-founded",
+            Self::RecordNewCluster { .. } => "record-founded",
             Self::CreateJob(_) => "create-job",
             Self::DeleteJob { .. } => "delete-job",
             Self::RecordAvailable => "record-available",

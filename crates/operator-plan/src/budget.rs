@@ -24,7 +24,8 @@ pub(crate) fn of(observed: &Observed, members: &Members<'_>) -> Option<Budget> {
         None if !planted(Mutant::BudgetForgotten) => observed.recorded.voters.len(),
         _ => members.voters(),
     };
-    let covered = if observed.is_split() { members.len().max(voters) } else { voters };
+    let protects_learners = observed.is_split();
+    let covered = if protects_learners { members.len().max(voters) } else { voters };
     let may_evict = voters > 2
         && members.needed().next().is_none()
         && ranges::before_disruption(observed, members).is_none();

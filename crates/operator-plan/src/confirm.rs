@@ -11,7 +11,7 @@ use crate::ranges::Placement;
 
 /// A precondition of an action that has to be looked up again. If it no longer holds, the pass ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Doubt {
+pub enum Precondition {
     /// The volume claims of the cluster, checked by [`Observed::has_claim`] for each existing claim. They determine
     /// once and for all which cluster this will be.
     Claims,
@@ -27,19 +27,19 @@ pub enum Doubt {
 impl Observed {
     /// Returns what has to be looked up again before `action` takes effect, in this order.
     #[must_use]
-    pub fn doubts(&self, action: &Action) -> Vec<Doubt> {
+    pub fn preconditions(&self, action: &Action) -> Vec<Precondition> {
         match action {
-            Action::RecordClusterId | Action::RecordAdoption { .. } => vec![Doubt::Claims],
+            Action::RecordClusterId | Action::RecordAdoption { .. } => vec![Precondition::Claims],
             Action::ChangeMembers { changes, .. } => {
                 let removed = changes.iter().filter_map(|change| match change {
-                    Change::Remove(node) => Some(Doubt::Claim(*node)),
+                    Change::Remove(node) => Some(Precondition::Claim(*node)),
                     Change::Promote(_) | Change::Demote(_) => None,
                 });
                 removed.collect()
             }
             // Without a leader there is nobody to ask, and no majority to lose.
-            Action::DeletePod { node, .. } if self.leader.is_none() => vec![Doubt::Pods(*node)],
-            Action::DeletePod { node, .. } => vec![Doubt::Leader(*node), Doubt::Pods(*node)],
+            Action::DeletePod { node, .. } if self.leader.is_none() => vec![Precondition::Pods(*node)],
+            Action::DeletePod { node, .. } => vec![Precondition::Leader(*node), Precondition::Pods(*node)],
             _ => Vec::new(),
         }
     }

@@ -13,6 +13,6 @@ pub enum Failure {
         /// Whether the missing permission is the one to delete.
         is_deletion: bool,
     },
-    /// Any other failure, such as a call without an answer.
+    /// Any other failure, such as a call without a response.
     Other,
 }

@@ -12,7 +12,7 @@ use crate::recover::{Accepted, Offer};
 /// A command of kvctl. Each is safe to repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// Finds out whether the place in the spec has a backup of this cluster. Changes nothing.
+    /// Finds out whether the destination in the spec has a backup of this cluster. Changes nothing.
     Probe,
     /// Restores the backup that the spec names.
     Restore {
@@ -104,7 +104,7 @@ impl Job {
     }
 
     fn does(&self, task: &Task) -> bool {
-        // What was done stays done, but what was found holds only for the place that was asked.
+        // What was done stays done, but what was found holds only for the destination that was asked.
         let lasts = self.is_done() && *task != Task::Probe;
         self.task == task.to_string() && (lasts || !self.outdated)
     }

@@ -9,7 +9,7 @@
 //! ```text
 //!   plan        the next action, by rules in order of priority: start, recover, admit, layout, regions, repair,
 //!               cleanup, grow, zones, shrink, roll, decommission
-//!   founding    the new cluster id after a restore or a recovery; jobs: the Jobs that carry these out
+//!   origin      the new cluster id after a restore or a recovery; jobs: the Jobs that carry these out
 //!   conditions  the conditions of the status
 //!   ranges      what waits for the ranges of a cluster that has been split
 //!   regions     the region of each member, and the rules that place ranges in regions
@@ -34,17 +34,17 @@ mod confirm;
 mod contests;
 mod decommission;
 mod failure;
-mod founding;
 mod grow;
 mod ids;
 mod jobs;
 mod layout;
 mod lease;
-mod look;
 mod members;
 mod memory;
 pub mod mutant;
+mod observations;
 mod observed;
+mod origin;
 mod pace;
 mod pass;
 mod plan;
@@ -67,21 +67,21 @@ mod zones;
 pub use action::{Action, Change};
 pub use budget::Budget;
 pub use conditions::{Condition, Kind, Truth};
-pub use confirm::Doubt;
+pub use confirm::Precondition;
 pub use contests::Contests;
 pub use failure::Failure;
-pub use founding::{FoundingRecord, FoundingSpec, Origin, Restored};
 pub use ids::{ClusterId, DiskId, Fingerprint, NodeId, Position, Template, Uid};
 pub use jobs::{Job, JobState, Task};
 pub use layout::{Layout, LayoutChange, Site};
 pub use lease::{Candidate, Claiming, Lease, Timing};
-pub use look::{Answer, Look, is_from};
 pub use members::{MOST_VOTERS, voters_of};
 pub use memory::Memory;
+pub use observations::{NodeObservations, StatusResponse, is_from};
 pub use observed::{
     Claim, LeaderView, MemberObjects, MemberView, Observed, Pod, Recorded, Refusal, Remembered, Report,
     ReportedState, RetainedVolumes, Retention, Role, Set, Spec, VolumeSize,
 };
+pub use origin::{Origin, RecoveryRecord, RecoverySpec, Restored};
 pub use pace::News;
 pub use pass::{Contested, Pass, Step, Version};
 pub use plan::{Plan, plan};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::action::Action;
-use crate::founding::{FoundingRecord, FoundingSpec, Origin};
 use crate::ids::{ClusterId, DiskId, NodeId, Position, Template, Uid};
 use crate::jobs::Job;
 use crate::layout::{Layout, Site};
+use crate::origin::{Origin, RecoveryRecord, RecoverySpec};
 use crate::ranges::{Placement, Ranges};
 use crate::regions::{Regions, Rule};
 use crate::security::Findings;
@@ -70,7 +70,7 @@ pub struct Spec {
     /// The template that every pod should have.
     pub template: Template,
     /// The restore and the recovery to carry out.
-    pub founding: FoundingSpec,
+    pub recovery: RecoverySpec,
 }
 
 /// What happens to the volumes of removed members.
@@ -110,7 +110,7 @@ pub struct Recorded {
     /// The configuration at that look. Older ones are not trusted.
     pub configuration_at: Position,
     /// Restores and recoveries.
-    pub founding: FoundingRecord,
+    pub recovery: RecoveryRecord,
 }
 
 impl Recorded {
@@ -268,7 +268,7 @@ pub struct Claim {
     pub lost: bool,
     /// The sizes of its volume.
     pub volume: Volume,
-    /// The size of its volume compared with the spec. [`Look::observed`](crate::Look::observed) sets it.
+    /// The size of its volume compared with the spec. [`NodeObservations::observed`](crate::Look::observed) sets it.
     pub size: VolumeSize,
     /// Why it stays too small, if the API server gave a reason. Set together with `size`.
     pub not_grown: Option<String>,
@@ -345,7 +345,7 @@ pub struct Report {
     pub below_reserve: bool,
     /// Its replicas. `None` if it knows of no split.
     pub ranges: Option<Ranges>,
-    /// How its cluster was founded. `None` if that began empty.
+    /// How its cluster was created. `None` if that began empty.
     pub origin: Option<Origin>,
 }
 

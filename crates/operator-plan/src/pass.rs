@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::action::Action;
-use crate::confirm::Doubt;
+use crate::confirm::Precondition;
 use crate::ids::{NodeId, Uid};
 use crate::memory::Memory;
 use crate::mutant::{Mutant, planted};
@@ -25,7 +25,7 @@ pub enum Step {
     /// Read the KvCluster again, and pass it to [`Pass::read`].
     Read,
     /// Look these up again. If anything differs from what was observed, end the pass as a [race](crate::Failure::Race).
-    Confirm(Vec<Doubt>),
+    Confirm(Vec<Precondition>),
     /// Maintain what is always safe to update: Services, the disruption budget, labels, and owners
     /// ([`Pass::checks_owners`]). Then call [`Pass::maintained`]. Maintain certificates and modes, too, and call
     /// [`Pass::secured`].
@@ -177,8 +177,8 @@ impl Pass {
     }
 
     fn confirm(&self, action: Option<&Action>) -> Option<Step> {
-        let doubts = self.observed.doubts(action?);
-        (!doubts.is_empty()).then_some(Step::Confirm(doubts))
+        let preconditions = self.observed.preconditions(action?);
+        (!preconditions.is_empty()).then_some(Step::Confirm(preconditions))
     }
 
     fn act(&self, action: Action, memory: &Memory, now: Duration) -> Step {

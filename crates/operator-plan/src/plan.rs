@@ -12,8 +12,7 @@ use crate::observed::{Observed, Role, VolumeSize};
 use crate::ranges::{self, RangeSummary};
 use crate::recover::Offer;
 use crate::{
-    admit, cleanup, decommission, founding, grow, layout, recover, regions, repair, roll, shrink, start,
-    zones,
+    admit, cleanup, decommission, grow, layout, origin, recover, regions, repair, roll, shrink, start, zones,
 };
 
 /// What to do next, and what to report.
@@ -92,7 +91,7 @@ type Rule = fn(&Observed, &Members<'_>) -> Step;
 
 /// In order of priority. If a rule only waits, the next ones still apply.
 const RULES: [Rule; 15] = [
-    founding::follow,
+    origin::follow,
     start::restore,
     recover::step,
     admit::step,
@@ -183,7 +182,7 @@ fn next(observed: &Observed, members: &Members<'_>) -> (Option<Action>, Vec<Stri
                 let Some(reason) = observed.refusal(&action) else { return (Some(action), vec![why]) };
                 doing.push(refused(&why, reason));
                 put_off.get_or_insert(action);
-                if observed.recorded.founding.applying.is_some() {
+                if observed.recorded.recovery.applying.is_some() {
                     break;
                 }
             }

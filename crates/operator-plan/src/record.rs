@@ -20,9 +20,9 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
         recorded.voters = voters.map(|member| member.node).collect();
         recorded.configuration_at = view.configuration_at;
     }
-    recorded.founding.spent.take_if(|spent| observed.requested_hash() != Some(&*spent));
+    recorded.recovery.spent.take_if(|spent| observed.requested_hash() != Some(&*spent));
     if let Some(hash) = recover::needless_hash(observed) {
-        recorded.founding.spent = Some(hash.clone());
+        recorded.recovery.spent = Some(hash.clone());
     }
     match &plan.action {
         Some(Action::RecordClusterId) => recorded.cluster_id = Some(ClusterId(format!("{random:032x}"))),
@@ -34,18 +34,18 @@ pub(crate) fn record(observed: &Observed, plan: &Plan, serves: bool, random: u12
         }
         Some(Action::RecordFirst { node, disk }) => {
             recorded.first = Some((*node, disk.clone()));
-            recorded.founding.found_no_backup = observed.spec.founding.restores;
+            recorded.recovery.found_no_backup = observed.spec.recovery.restores;
         }
         Some(Action::RecordBootstrapped) => recorded.bootstrapped = true,
-        Some(Action::RecordRestore { nodes }) => recorded.founding.restores_into.clone_from(nodes),
-        Some(Action::RecordRecovery(accepted)) => recorded.founding.applying = Some(accepted.clone()),
+        Some(Action::RecordRestore { nodes }) => recorded.recovery.restores_into.clone_from(nodes),
+        Some(Action::RecordRecovery(accepted)) => recorded.recovery.applying = Some(accepted.clone()),
         Some(Action::RecordRecoveryEnd) => {
-            recorded.founding.spent = recorded.founding.applying.take().map(|accepted| accepted.hash);
+            recorded.recovery.spent = recorded.recovery.applying.take().map(|accepted| accepted.hash);
         }
-        Some(Action::RecordFounded { cluster_id, origin }) => {
-            recorded.founding.cluster_id = Some(cluster_id.clone());
-            recorded.founding.restored =
-                recorded.founding.restored.take().or_else(|| origin.restored.clone());
+        Some(Action::RecordNewCluster { cluster_id, origin }) => {
+            recorded.recovery.cluster_id = Some(cluster_id.clone());
+            recorded.recovery.restored =
+                recorded.recovery.restored.take().or_else(|| origin.restored.clone());
             recorded.bootstrapped = true;
             // Its log starts anew, so its leader would otherwise be taken for one with an older member list.
             (recorded.voters, recorded.configuration_at) = (origin.voters.clone(), Position::default());

@@ -77,7 +77,7 @@ pub struct Accepted {
 impl Observed {
     /// Returns the hash in the annotation.
     pub(crate) fn requested_hash(&self) -> Option<&String> {
-        match &self.spec.founding.recover {
+        match &self.spec.recovery.recover {
             Some(Request::Apply { hash, .. }) => Some(hash),
             _ => None,
         }
@@ -124,14 +124,14 @@ pub(crate) fn needless_hash(observed: &Observed) -> Option<&String> {
 }
 
 pub(crate) fn step(observed: &Observed, members: &Members<'_>) -> Step {
-    if let Some(accepted) = &observed.recorded.founding.applying {
+    if let Some(accepted) = &observed.recorded.recovery.applying {
         return apply(observed, accepted);
     }
-    let (request, halted) = (&observed.spec.founding.recover, observed.halted());
+    let (request, halted) = (&observed.spec.recovery.recover, observed.halted());
     if let (Some(Request::Apply { hash, accept_empty }), Some(offer)) = (request, offer(observed, members))
         && *hash == offer.hash
         && (*accept_empty || offer.lost == 0)
-        && observed.recorded.founding.spent.as_ref() != Some(hash)
+        && observed.recorded.recovery.spent.as_ref() != Some(hash)
     {
         let (survivors, _) = survivors_and_lost(observed, members);
         let accepted = Accepted { hash: hash.clone(), accept_empty: *accept_empty, survivors };
@@ -159,7 +159,7 @@ fn finishing(observed: &Observed, members: &Members<'_>) -> Option<Task> {
         origin.is_some_and(|origin| origin.keeps_former_state)
     };
     let nodes: Vec<NodeId> = members.iter().map(|member| member.node).filter(keeps).collect();
-    let is_asked = observed.spec.founding.recover == Some(Request::Finish);
+    let is_asked = observed.spec.recovery.recover == Some(Request::Finish);
     (is_asked && !nodes.is_empty()).then_some(Task::Finish { nodes })
 }
 
@@ -168,11 +168,11 @@ fn apply(observed: &Observed, accepted: &Accepted) -> Step {
     let (task, hash) = (Task::Apply(accepted.clone()), &accepted.hash);
     let end = |how: &str| Step::Act(Action::RecordRecoveryEnd, format!("the recovery {hash} {how}"));
     let has_halted = !observed.halted().is_empty();
-    let has_opened = observed.founded().any(|(_, origin)| origin.hash == *hash);
+    let has_opened = observed.new_clusters().any(|(_, origin)| origin.hash == *hash);
     let is_silent = |node: &NodeId| {
         observed.own_reports().all(|(own, _)| own != *node) && !has_lost_data(observed, *node)
     };
-    let is_cancelled = observed.spec.founding.recover == Some(Request::Cancel);
+    let is_cancelled = observed.spec.recovery.recover == Some(Request::Cancel);
     match observed.job(&task).map(|job| &job.state) {
         Some(JobState::Done(_)) => end("is complete"),
         // Once a node has opened the new cluster, the others can only follow.
@@ -189,7 +189,7 @@ fn apply(observed: &Observed, accepted: &Accepted) -> Step {
 
 /// Says what a person can do about a lost majority, other than bringing back a volume.
 pub(crate) fn advice(observed: &Observed, members: &Members<'_>) -> String {
-    if let Some(accepted) = &observed.recorded.founding.applying {
+    if let Some(accepted) = &observed.recorded.recovery.applying {
         return jobs::progress(observed, &Task::Apply(accepted.clone()));
     }
     let Some(task) = planning(observed, members) else {
@@ -204,7 +204,7 @@ pub(crate) fn advice(observed: &Observed, members: &Members<'_>) -> String {
     };
     let hint = match observed.requested_hash() {
         Some(asked) if asked != hash => ". The annotation has another hash",
-        Some(asked) if observed.recorded.founding.spent.as_ref() == Some(asked) => {
+        Some(asked) if observed.recorded.recovery.spent.as_ref() == Some(asked) => {
             ". Its hash is from an earlier attempt or outage: remove the annotation first"
         }
         _ => "",

@@ -1,5 +1,5 @@
 //! Starts a cluster from a backup. Its nodes are recorded first, and from then on nothing bootstraps an empty cluster.
-//! If the spec allows for a place without a backup, a Job looks into the place before that.
+//! If the spec allows for a destination without a backup, a Job looks into the destination before that.
 
 use crate::action::Action;
 use crate::conditions::{Condition, Kind, has_lost_data, when};
@@ -18,14 +18,14 @@ const IGNORED: &str = "spec.restoreFrom has no effect now, because the cluster a
 
 /// Returns the next step of the restore. `None` if the cluster starts empty. `first`: the lowest free node id.
 pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
-    if !observed.recorded.founding.restores_into.is_empty() {
+    if !observed.recorded.recovery.restores_into.is_empty() {
         return Some(proceed(observed));
     }
     // A disk that has been recorded may already have bootstrapped the cluster.
-    if !observed.spec.founding.restores || observed.recorded.first.is_some() {
+    if !observed.spec.recovery.restores || observed.recorded.first.is_some() {
         return None;
     }
-    if observed.spec.founding.if_exists {
+    if observed.spec.recovery.if_exists {
         match observed.job(&Task::Probe).map(|job| &job.state) {
             Some(JobState::Probed { found: true }) => {}
             Some(JobState::Probed { found: false }) => return None,
@@ -38,15 +38,15 @@ pub(crate) fn step(observed: &Observed, first: NodeId) -> Option<Step> {
 }
 
 fn task(observed: &Observed) -> Task {
-    Task::Restore { nodes: observed.recorded.founding.restores_into.clone() }
+    Task::Restore { nodes: observed.recorded.recovery.restores_into.clone() }
 }
 
 fn proceed(observed: &Observed) -> Step {
-    let (nodes, task) = (&observed.recorded.founding.restores_into, task(observed));
+    let (nodes, task) = (&observed.recorded.recovery.restores_into, task(observed));
     if (observed.job(&task).is_some_and(Job::is_done) || only_lost_are_unopened(observed))
-        && let Some((id, origin)) = observed.founded().next()
+        && let Some((id, origin)) = observed.new_clusters().next()
     {
-        let action = Action::RecordFounded { cluster_id: id.clone(), origin: origin.clone() };
+        let action = Action::RecordNewCluster { cluster_id: id.clone(), origin: origin.clone() };
         return Step::Act(action, format!("the backup was restored as cluster {id}"));
     }
     let steps = || nodes.iter().map(|node| prepare(observed, *node));
@@ -58,7 +58,7 @@ fn proceed(observed: &Observed) -> Step {
         Step::Done => Step::Stop(why.to_owned()),
         step => step,
     };
-    if observed.spec.founding.recover == Some(Request::Cancel) {
+    if observed.spec.recovery.recover == Some(Request::Cancel) {
         return match observed.halted().is_empty() {
             true => {
                 idle("the restore is cancelled: remove the annotation kvcluster.dev/recover to repeat it")
@@ -66,7 +66,7 @@ fn proceed(observed: &Observed) -> Step {
             false => jobs::run(observed, &Task::Cancel { nodes: nodes.clone(), lost: Vec::new() }),
         };
     }
-    if !observed.spec.founding.restores {
+    if !observed.spec.recovery.restores {
         return idle(WITHDRAWN);
     }
     // Nodes close their ports while they are halted or opened, so only a new Job waits for them.
@@ -80,7 +80,7 @@ fn only_lost_are_unopened(observed: &Observed) -> bool {
     let open = observed.own_reports().filter(|(_, report)| report.state == ReportedState::Member);
     let open: Vec<NodeId> = open.map(|(node, _)| node).collect();
     let mut others =
-        observed.recorded.founding.restores_into.iter().filter(|node| !open.contains(node)).peekable();
+        observed.recorded.recovery.restores_into.iter().filter(|node| !open.contains(node)).peekable();
     others.peek().is_some() && others.all(|node| has_lost_data(observed, *node))
 }
 
@@ -88,7 +88,7 @@ fn only_lost_are_unopened(observed: &Observed) -> bool {
 fn prepare(observed: &Observed, node: NodeId) -> Step {
     let objects = observed.objects.get(&node).cloned().unwrap_or_default();
     if objects.claim.is_none() {
-        let others = observed.recorded.founding.restores_into.iter().copied();
+        let others = observed.recorded.recovery.restores_into.iter().copied();
         return Step::Act(
             assign::create_claim(observed, node, others),
             format!("member {node} needs a volume"),
@@ -117,15 +117,16 @@ pub(crate) fn condition(observed: &Observed) -> Condition {
         Some(JobState::Failing { .. }) => failed("JobFails", jobs::progress(observed, task)),
         _ => fine(reason),
     };
-    match (recorded.founding.restores_into.is_empty(), observed.spec.founding.restores) {
-        (true, _) if recorded.founding.found_no_backup => {
-            let message = "the cluster has started empty, because the place had no backup of it".to_owned();
+    match (recorded.recovery.restores_into.is_empty(), observed.spec.recovery.restores) {
+        (true, _) if recorded.recovery.found_no_backup => {
+            let message =
+                "the cluster has started empty, because the destination had no backup of it".to_owned();
             Condition { message, ..fine("NoBackup") }
         }
         (true, true) if recorded.bootstrapped || recorded.first.is_some() => {
             Condition { message: IGNORED.to_owned(), ..fine("Ignored") }
         }
-        (true, true) if observed.spec.founding.if_exists => of_job(&Task::Probe, "Probing"),
+        (true, true) if observed.spec.recovery.if_exists => of_job(&Task::Probe, "Probing"),
         (true, _) => fine("NoRestore"),
         _ if recorded.bootstrapped => fine("Restored"),
         (false, false) => failed("DecisionNeeded", WITHDRAWN.to_owned()),

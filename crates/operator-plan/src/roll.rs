@@ -103,8 +103,8 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
     };
     let next = order.iter().find_map(|member| Some((member.node, outdated(member)?)));
     let Some((node, objects)) = next else { return Step::Done };
-    if let Some(doubt) = doubt(observed, members, view) {
-        return Step::Wait(format!("member {node} gets the current template once {doubt}"));
+    if let Some(precondition) = precondition(observed, members, view) {
+        return Step::Wait(format!("member {node} gets the current template once {precondition}"));
     }
 
     let matters = |other: &&MemberView| other.role == Role::Voter || observed.holds_ranges(other.node);
@@ -160,7 +160,7 @@ fn voters(observed: &Observed, members: &Members<'_>) -> Step {
 /// Returns what must happen before a voter is risked for a template with which no pod is ready yet. Members that are
 /// not needed for a quorum try it first. A single voter waits for them as long as their pods exist; several voters
 /// eventually go ahead without them.
-fn doubt(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Option<String> {
+fn precondition(observed: &Observed, members: &Members<'_>, view: &LeaderView) -> Option<String> {
     if observed.is_template_proven() {
         return None;
     }

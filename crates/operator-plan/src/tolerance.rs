@@ -1,5 +1,5 @@
 //! Whether a member may go now. The leader judges that by the voters of all ranges. Members older than version 0.2.0 do
-//! not, so the rules that use its answer also look at the members themselves.
+//! not, so the rules that use its response also look at the members themselves.
 
 use std::collections::BTreeSet;
 

@@ -27,8 +27,8 @@ pub fn adopt<L: LogReader, E: Engine>(
     plan: &FoundingPlan,
     me: u64,
 ) -> Result<Vec<Row>, Error> {
-    let founder = plan.founders.iter().find(|founder| founder.node == me);
-    let mut whole_logs = founder.map(|founder| founder.whole_logs.clone()).unwrap_or_default();
+    let member = plan.founders.iter().find(|member| member.node == me);
+    let mut whole_logs = member.map(|member| member.whole_logs.clone()).unwrap_or_default();
     whole_logs.sort_unstable();
     let mut states = BTreeMap::new();
     let view = engine.view();

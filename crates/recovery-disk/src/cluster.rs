@@ -15,7 +15,7 @@ use store::range::{NewCluster, NewRange};
 
 use crate::{Error, etcd, layout};
 
-/// Checks that a cluster can be founded by a plan.
+/// Checks that a cluster can be created by a plan.
 ///
 /// # Errors
 /// Returns the first problem.

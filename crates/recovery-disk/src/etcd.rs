@@ -22,7 +22,7 @@ use crate::Error;
 
 /// About the size of a page, and of a write to the engine.
 const PAGE_BYTES: usize = 1 << 20;
-/// The TTL in seconds of a lease that a key names, but that had ended before a layer listed the leases.
+/// The TTL in seconds of a lease that a key names, but that had ended before a backup listed the leases.
 const UNKNOWN_TTL: i64 = 60;
 const FOREIGN: Error = Error::Row("is neither a key nor a lease of the etcd keyspace");
 

@@ -73,15 +73,15 @@ pub fn check(plan: &FoundingPlan) -> Result<(), InvalidPlan> {
     let FoundingPlan { founders, ranges, origin: Some(origin), .. } = plan else {
         return Err(InvalidPlan::Malformed("it has no origin"));
     };
-    let is_founder = |node: &u64| founders.binary_search_by_key(node, |founder| founder.node).is_ok();
+    let is_member = |node: &u64| founders.binary_search_by_key(node, |member| member.node).is_ok();
     let has_voters = |range: &PlannedRange| {
-        !range.voters.is_empty() && range.voters.is_sorted_by(u64::lt) && range.voters.iter().all(is_founder)
+        !range.voters.is_empty() && range.voters.is_sorted_by(u64::lt) && range.voters.iter().all(is_member)
     };
     let problem = if !founders.is_sorted_by(|one, next| one.node < next.node) {
         "its members are not in the order of their ids"
-    } else if !founders.iter().all(|founder| (1..plan.next_node).contains(&founder.node)) {
+    } else if !founders.iter().all(|member| (1..plan.next_node).contains(&member.node)) {
         "a member has an id that was not assigned"
-    } else if !founders.iter().any(|founder| founder.voter) {
+    } else if !founders.iter().any(|member| member.voter) {
         "no member votes"
     } else if ranges.first().is_none_or(|first| !first.start.is_empty()) {
         "its ranges do not begin at the first key"

@@ -36,14 +36,14 @@ pub fn plan(
 ) -> Result<FoundingPlan, InvalidPlan> {
     let Source { origin, highest_timestamp, etcd_revision, mut ranges, layout, policy } = source;
     let voters = odd_part(founders.len().min(MOST_VOTERS));
-    founders.iter_mut().take(voters).for_each(|founder| founder.voter = true);
+    founders.iter_mut().take(voters).for_each(|member| member.voter = true);
     let copies = match layout.replication {
         0 => voters,
         wanted => odd_part(founders.len().min(wanted as usize)),
     };
     // Single copies are only placed on voters.
     let holders = &founders[..if copies == 1 { voters } else { founders.len() }];
-    let mut shares: Vec<(u64, u64)> = holders.iter().map(|founder| (0, founder.node)).collect();
+    let mut shares: Vec<(u64, u64)> = holders.iter().map(|member| (0, member.node)).collect();
     for range in &mut ranges {
         shares.sort_unstable();
         for (bytes, node) in shares.iter_mut().take(copies) {

@@ -23,7 +23,7 @@ pub fn channel(endpoint: Endpoint, tls: Option<&Arc<Client>>) -> Channel {
         Err(_) => endpoint,
     };
     let tls = Arc::clone(tls);
-    // Like tonic's own, this tries IPv4 soon if there is no answer over IPv6.
+    // Like tonic's own, this tries IPv4 soon if there is no response over IPv6.
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
     // Messages are small and must not wait for more data.

@@ -218,7 +218,8 @@ impl Acceptor {
         Chain::of_der(&self.identity.cert)
     }
 
-    /// Returns the [hash](crate::certificates::end_point_hash) by which callers bind a login to the certificate that they see.
+    /// Returns the [hash](crate::certificates::end_point_hash) by which callers bind a login to the certificate that
+    /// they see.
     #[must_use]
     pub fn end_point_hash(&self) -> Option<Vec<u8>> {
         crate::certificates::end_point_hash(self.identity.cert.first()?)

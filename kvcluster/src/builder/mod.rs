@@ -129,7 +129,7 @@ impl Builder {
         let router = Arc::new(Router::new(endpoints, settings)?);
         let learned = router.learned.notified();
         tokio::pin!(learned);
-        // Registers for the notification before the first node is asked, so that no answer is missed.
+        // Registers for the notification before the first node is asked, so that no response is missed.
         learned.as_mut().enable();
         let core = Core {
             discovery: tokio::spawn(crate::discover::run(router.clone(), self.keeps_cluster)),

@@ -54,7 +54,7 @@ pub(crate) type Cluster = Arc<OnceLock<String>>;
 
 /// The HTTP/2 flow-control windows in bytes, of a stream and of a connection.
 const WINDOWS: (u32, u32) = (4 << 20, 16 << 20);
-/// A silent connection is pinged at this interval, and closed if the answer takes longer than this timeout.
+/// A silent connection is pinged at this interval, and closed if the response takes longer than this timeout.
 const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
 /// The largest message that is accepted from a node. Nodes send far smaller ones, unless their settings allow larger
 /// pages.
@@ -70,7 +70,7 @@ pub(crate) enum Reach {
     Unknown,
     /// It answered after this time.
     Answers(Duration),
-    /// Its address accepts connections, but no answer came in time. It may be a proxy, or a process that hangs.
+    /// Its address accepts connections, but no response came in time. It may be a proxy, or a process that hangs.
     Silent,
 }
 
@@ -150,7 +150,7 @@ impl Link {
         }
     }
 
-    /// Returns true if requests to this node would get no answer.
+    /// Returns true if requests to this node would get no response.
     pub(crate) fn is_silent(&self) -> bool {
         *lock(&self.shared.reach) == Reach::Silent
     }
@@ -193,16 +193,16 @@ impl Link {
 
     /// Makes one attempt. It ends at `until`, rounded up to the next tick of the clock that all attempts share.
     pub(crate) async fn attempt(&self, request: Request, now: Instant, until: Instant) -> End {
-        let permit = match self.shared.room.try_acquire() {
+        let permit = match self.shared.capacity.try_acquire() {
             Ok(permit) => Ok(permit),
-            Err(_) => match tokio::time::timeout_at(until.into(), self.shared.room.acquire()).await {
+            Err(_) => match tokio::time::timeout_at(until.into(), self.shared.capacity.acquire()).await {
                 Ok(Ok(permit)) => Ok(permit),
                 _ => Err(Error::Busy { retry_after: Duration::ZERO }),
             },
         };
         let sent = permit.and_then(|permit| {
             let receiver = self.shared.push(request, now, until)?;
-            // The permit is returned with the answer, even if the caller has gone away by then.
+            // The permit is returned with the response, even if the caller has gone away by then.
             permit.forget();
             Ok(receiver)
         });

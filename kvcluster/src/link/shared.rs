@@ -1,5 +1,5 @@
 //! The state that the callers, the outgoing stream and the task of a link share: the queue of requests to send, and the
-//! requests that await their answers.
+//! requests that await their responses.
 
 use std::mem;
 use std::pin::Pin;
@@ -33,7 +33,7 @@ const MAX_REQUEST_BYTES: usize = (16 << 20) - 32;
 pub(super) struct Shared {
     pub address: String,
     /// Permits for unanswered requests.
-    pub room: Semaphore,
+    pub capacity: Semaphore,
     /// Wakes the task of the link when there is something to send but no stream, or when the clock must run again.
     pub demand: Notify,
     pub reach: Mutex<Reach>,
@@ -77,14 +77,14 @@ impl From<String> for Over {
 
 #[derive(Debug)]
 struct Awaited {
-    answer: oneshot::Sender<End>,
+    sender: oneshot::Sender<End>,
     until: Instant,
     /// The number of the stream that carries the request.
     generation: u64,
 }
 
 impl Shared {
-    pub(super) fn new(address: String, room: usize, stall: Stall) -> Self {
+    pub(super) fn new(address: String, capacity: usize, stall: Stall) -> Self {
         let state = State {
             queue: Vec::new(),
             queued_bytes: 0,
@@ -98,7 +98,7 @@ impl Shared {
             closed: false,
         };
         let (demand, reach) = Default::default();
-        Self { address, room: Semaphore::new(room), demand, reach, state: Mutex::new(state) }
+        Self { address, capacity: Semaphore::new(capacity), demand, reach, state: Mutex::new(state) }
     }
 
     /// Returns true if requests can be sent.
@@ -107,7 +107,7 @@ impl Shared {
         !state.closed && state.down.as_ref().is_none_or(|(until, _)| *until <= now)
     }
 
-    /// Queues a request. The caller must hold a permit, which is returned to `room` when the attempt ends.
+    /// Queues a request. The caller must hold a permit, which is returned to `capacity` when the attempt ends.
     pub(super) fn push(
         &self,
         request: Request,
@@ -122,7 +122,7 @@ impl Shared {
             let (size, limit) = (bytes as u64, MAX_REQUEST_BYTES as u64);
             return Err(Error::TooLarge { what: "the request".to_owned(), size, limit });
         }
-        let (answer, receiver) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
 
         let mut state = lock(&self.state);
         if let Some((until, error)) = &state.down
@@ -131,7 +131,7 @@ impl Shared {
             return Err(error.clone());
         }
         let generation = state.generation;
-        item.id = state.awaited.insert(Awaited { answer, until, generation });
+        item.id = state.awaited.insert(Awaited { sender, until, generation });
         state.queue.push(item);
         state.queued_bytes += bytes;
         let stream = state.stream.take();
@@ -168,7 +168,7 @@ impl Shared {
     }
 
     /// Delivers answers to their callers.
-    pub(super) fn answer(&self, response: BatchResponse) {
+    pub(super) fn deliver(&self, response: BatchResponse) {
         let mut state = lock(&self.state);
         state.stall.end();
         let ends: Vec<_> = response
@@ -177,7 +177,7 @@ impl Shared {
             .filter_map(|result| {
                 // Attempts that have timed out are no longer in the slab.
                 let awaited = state.awaited.remove(result.id)?;
-                Some((awaited.answer, self.end(result)))
+                Some((awaited.sender, self.end(result)))
             })
             .collect();
         drop(state);
@@ -192,7 +192,7 @@ impl Shared {
             Some(batch_result::Result::Error(detail)) => {
                 End::Refused(Error::from_detail(detail, &self.address))
             }
-            Some(answer) => End::Answered(answer),
+            Some(response) => End::Answered(response),
             None => {
                 let (address, message) = (self.address.clone(), "the result is empty".to_owned());
                 End::Refused(Error::Unexpected { address, message })
@@ -220,7 +220,7 @@ impl Shared {
                 false if gives_up => End::Lost(self.unavailable("it has stopped answering".into())),
                 false => End::TimedOut,
             };
-            ends.push((awaited.answer, end));
+            ends.push((awaited.sender, end));
         }
         drop(state);
         self.finish(ends);
@@ -251,14 +251,14 @@ impl Shared {
         let mut ends = Vec::new();
         for item in mem::take(&mut state.queue) {
             if let Some(awaited) = state.awaited.remove(item.id) {
-                ends.push((awaited.answer, End::NotSent(error.clone())));
+                ends.push((awaited.sender, End::NotSent(error.clone())));
             }
         }
         for id in state.awaited.ids(|_| true) {
             if let Some(awaited) = state.awaited.remove(id) {
                 // An earlier stream, with the token before, may have executed its requests.
                 let end = if over.refused && awaited.generation == ended { End::NotSent } else { End::Lost };
-                ends.push((awaited.answer, end(error.clone())));
+                ends.push((awaited.sender, end(error.clone())));
             }
         }
         state.parked = true;
@@ -278,10 +278,10 @@ impl Shared {
     }
 
     fn finish(&self, ends: Vec<(oneshot::Sender<End>, End)>) {
-        self.room.add_permits(ends.len());
-        for (answer, end) in ends {
+        self.capacity.add_permits(ends.len());
+        for (sender, end) in ends {
             // The caller may have gone away.
-            answer.send(end).ok();
+            sender.send(end).ok();
         }
     }
 }

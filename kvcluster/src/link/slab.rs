@@ -1,59 +1,59 @@
 //! The unanswered requests of a stream, by request id.
 
-/// Stores values under unique ids. The places in memory are reused, the ids are not.
+/// Stores values under unique ids. The slots in memory are reused, the ids are not.
 #[derive(Debug)]
 pub(super) struct Slab<T> {
-    places: Vec<Place<T>>,
+    slots: Vec<Slot<T>>,
     free: Vec<u32>,
 }
 
 #[derive(Debug)]
-struct Place<T> {
-    /// How often the place has been used. This is the upper half of the id.
+struct Slot<T> {
+    /// How often the slot has been used. This is the upper half of the id.
     round: u32,
     value: Option<T>,
 }
 
 impl<T> Slab<T> {
     pub(super) fn new() -> Self {
-        Self { places: Vec::new(), free: Vec::new() }
+        Self { slots: Vec::new(), free: Vec::new() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.places.len() == self.free.len()
+        self.slots.len() == self.free.len()
     }
 
     pub(super) fn insert(&mut self, value: T) -> u64 {
         let at = self.free.pop().unwrap_or_else(|| {
-            self.places.push(Place { round: 0, value: None });
-            (self.places.len() - 1) as u32
+            self.slots.push(Slot { round: 0, value: None });
+            (self.slots.len() - 1) as u32
         });
-        let place = &mut self.places[at as usize];
-        place.round = place.round.wrapping_add(1);
-        place.value = Some(value);
-        u64::from(place.round) << 32 | u64::from(at)
+        let slot = &mut self.slots[at as usize];
+        slot.round = slot.round.wrapping_add(1);
+        slot.value = Some(value);
+        u64::from(slot.round) << 32 | u64::from(at)
     }
 
     pub(super) fn get_mut(&mut self, id: u64) -> Option<&mut T> {
-        self.place(id)?.value.as_mut()
+        self.slot(id)?.value.as_mut()
     }
 
-    fn place(&mut self, id: u64) -> Option<&mut Place<T>> {
-        self.places.get_mut(id as u32 as usize).filter(|place| place.round == (id >> 32) as u32)
+    fn slot(&mut self, id: u64) -> Option<&mut Slot<T>> {
+        self.slots.get_mut(id as u32 as usize).filter(|slot| slot.round == (id >> 32) as u32)
     }
 
     /// Removes and returns a value, or returns `None` if there is none with this id.
     pub(super) fn remove(&mut self, id: u64) -> Option<T> {
-        let value = self.place(id)?.value.take()?;
+        let value = self.slot(id)?.value.take()?;
         self.free.push(id as u32);
         Some(value)
     }
 
     /// Returns the ids of the values that match.
     pub(super) fn ids(&self, holds: impl Fn(&T) -> bool) -> Vec<u64> {
-        let ids = self.places.iter().zip(0_u64..).filter_map(|(place, at)| {
-            let value = place.value.as_ref()?;
-            holds(value).then_some(u64::from(place.round) << 32 | at)
+        let ids = self.slots.iter().zip(0_u64..).filter_map(|(slot, at)| {
+            let value = slot.value.as_ref()?;
+            holds(value).then_some(u64::from(slot.round) << 32 | at)
         });
         ids.collect()
     }
@@ -74,6 +74,6 @@ mod tests {
         assert_eq!(slab.remove(u64::MAX), None);
         assert_eq!(slab.ids(|&value| value > 'a'), [c, b]);
         assert_eq!((slab.remove(b), slab.remove(c), slab.is_empty()), (Some('b'), Some('c'), true));
-        assert_eq!(slab.places.len(), 2);
+        assert_eq!(slab.slots.len(), 2);
     }
 }

@@ -9,7 +9,7 @@ use super::Reach;
 use super::task::TICK;
 use crate::timeout::{Farthest, Timeout};
 
-/// After this many tenths of an attempt's timeout and the longest round trip without any answer, the nodes are asked
+/// After this many tenths of an attempt's timeout and the longest round trip without any response, the nodes are asked
 /// whether they are there.
 const DOUBT: u32 = 1;
 /// After this many, the attempts are given up if the node has not answered that either.
@@ -22,7 +22,7 @@ pub(super) enum Verdict {
     GiveUp,
 }
 
-/// How long a link has waited for any answer. This counts ticks, so a pause of this process does not count.
+/// How long a link has waited for any response. This counts ticks, so a pause of this process does not count.
 #[derive(Debug)]
 pub(super) struct Stall {
     waited: Duration,
@@ -38,7 +38,7 @@ impl Stall {
         Self { waited: Duration::ZERO, has_doubted: false, attempt_timeout, farthest, doubt }
     }
 
-    /// Notes an answer.
+    /// Notes a response.
     pub(super) fn end(&mut self) {
         (self.waited, self.has_doubted) = (Duration::ZERO, false);
     }

@@ -1,4 +1,4 @@
-//! The task of a link. It opens the stream when there is something to send, reads the answers, and ends attempts that
+//! The task of a link. It opens the stream when there is something to send, reads the responses, and ends attempts that
 //! time out.
 
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ use crate::token::authorization;
 
 /// The precision of attempt timeouts.
 pub(super) const TICK: Duration = Duration::from_millis(20);
-/// After this many ticks without an answer, the clock stops if there are no unanswered requests.
+/// After this many ticks without a response, the clock stops if there are no unanswered requests.
 const QUIET: u32 = 50;
 /// How often the file of a token is read.
 const TOKEN_PERIOD: Duration = Duration::from_secs(1);
@@ -51,9 +51,9 @@ pub(super) async fn run(
         shared.demand.notified().await;
         let over = loop {
             match stream(shared, &channel, &cluster, token_file.as_deref(), &mut clock).await {
-                Ok(answers) => {
+                Ok(responses) => {
                     while replaced.try_join_next().is_some() {}
-                    replaced.spawn(finish(shared.clone(), answers));
+                    replaced.spawn(finish(shared.clone(), responses));
                 }
                 Err(over) => break over,
             }
@@ -64,9 +64,9 @@ pub(super) async fn run(
 }
 
 /// Delivers the remaining answers of a stream that was replaced. If it breaks, its attempts time out.
-async fn finish(shared: Arc<Shared>, mut answers: Streaming<BatchResponse>) {
-    while let Ok(Some(answer)) = answers.message().await {
-        shared.answer(answer);
+async fn finish(shared: Arc<Shared>, mut responses: Streaming<BatchResponse>) {
+    while let Ok(Some(response)) = responses.message().await {
+        shared.deliver(response);
     }
 }
 
@@ -79,7 +79,7 @@ async fn renewed(used: Option<(&Path, AsciiMetadataValue)>) {
 }
 
 /// Runs one stream until it ends, and returns the reason as an error. A stream ends with its token, so if there is a
-/// new token before that, this returns the answers that are still to come.
+/// new token before that, this returns the responses that are still to come.
 async fn stream(
     shared: &Arc<Shared>,
     channel: &Channel,
@@ -92,11 +92,11 @@ async fn stream(
     let requests = introduced(shared.outbound(), cluster, token.clone());
     let (opening, renewal) = (kv.batch(requests), renewed(token_file.zip(token)));
     tokio::pin!(opening, renewal);
-    let mut answers = loop {
+    let mut responses = loop {
         tokio::select! {
             biased;
             opened = &mut opening => match opened {
-                Ok(answers) => break answers.into_inner(),
+                Ok(responses) => break responses.into_inner(),
                 Err(status) => return Err(not_opened(&status)),
             },
             _ = clock.tick() => shared.sweep(Instant::now()),
@@ -107,11 +107,11 @@ async fn stream(
     loop {
         tokio::select! {
             biased;
-            () = &mut renewal => return Ok(answers),
-            answer = answers.message() => match answer {
-                Ok(Some(answer)) => {
+            () = &mut renewal => return Ok(responses),
+            response = responses.message() => match response {
+                Ok(Some(response)) => {
                     quiet = 0;
-                    shared.answer(answer);
+                    shared.deliver(response);
                 }
                 Ok(None) => return Err("the node has closed the connection".to_owned().into()),
                 Err(status) => return Err(status_message(&status).into()),

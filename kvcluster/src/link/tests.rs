@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 use proto::v1::{BatchItem, BatchResponse, BatchResult, PutRequest, PutResponse};
 use tokio_stream::Stream;
 
@@ -24,7 +24,7 @@ fn shared() -> Arc<Shared> {
     let stall = Stall::new(Timeout::Set(Duration::from_secs(1)), Farthest::default(), Arc::default());
     let shared = Arc::new(Shared::new("a:1".into(), 8, stall));
     // Takes all permits, as if calls held them.
-    shared.room.try_acquire_many(8).unwrap().forget();
+    shared.capacity.try_acquire_many(8).unwrap().forget();
     shared
 }
 
@@ -41,7 +41,7 @@ fn sent(outbound: &mut Outbound) -> Option<Vec<BatchItem>> {
 }
 
 fn done(id: u64) -> BatchResult {
-    BatchResult { id, result: Some(Answer::Put(PutResponse { timestamp: id })) }
+    BatchResult { id, result: Some(Response::Put(PutResponse { timestamp: id })) }
 }
 
 #[test]
@@ -69,11 +69,11 @@ async fn answers_reach_their_callers_and_return_the_permits() {
         (shared.push(put(1), now, until).unwrap(), shared.push(put(1), now, until).unwrap());
     let ids: Vec<_> = sent(&mut outbound).unwrap().iter().map(|item| item.id).collect();
     // Answers may come in any order, and unknown ones are ignored.
-    shared.answer(BatchResponse { results: vec![done(ids[1]), done(99), done(ids[0]), done(ids[0])] });
+    shared.deliver(BatchResponse { results: vec![done(ids[1]), done(99), done(ids[0]), done(ids[0])] });
     for (receiver, id) in [(first, ids[0]), (second, ids[1])] {
-        assert_eq!(receiver.await.unwrap(), End::Answered(Answer::Put(PutResponse { timestamp: id })));
+        assert_eq!(receiver.await.unwrap(), End::Answered(Response::Put(PutResponse { timestamp: id })));
     }
-    assert_eq!(shared.room.available_permits(), 2);
+    assert_eq!(shared.capacity.available_permits(), 2);
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn unsent_requests_are_distinguished_from_lost_ones() {
     let error = Error::Unavailable { address: "a:1".into(), message: "reset".into() };
     assert_eq!(left.await.unwrap(), End::Lost(error.clone()));
     assert_eq!(queued.await.unwrap(), End::NotSent(error.clone()));
-    assert_eq!(shared.room.available_permits(), 2);
+    assert_eq!(shared.capacity.available_permits(), 2);
     // Requests fail until the backoff is over, and are then sent on a new stream only.
     let refused = |at| shared.push(put(1), at, until).err();
     assert_eq!((shared.usable(now), refused(now)), (false, Some(error)));
@@ -112,8 +112,8 @@ async fn attempts_without_an_answer_time_out() {
     assert_eq!(left.await.unwrap(), End::TimedOut);
     assert!(matches!(queued.await.unwrap(), End::NotSent(_)));
     assert_eq!(sent(&mut outbound), None);
-    // A late answer is ignored.
-    shared.answer(BatchResponse { results: vec![done(ids[0]), done(ids[1])] });
+    // A late response is ignored.
+    shared.deliver(BatchResponse { results: vec![done(ids[0]), done(ids[1])] });
     assert!(matches!(patient.await.unwrap(), End::Answered(_)));
     assert!(shared.park());
 }

@@ -89,8 +89,8 @@ impl Watches {
             return pool.first.clone();
         }
         pool.further.retain(|connection| connection.strong_count() > 0);
-        let has_room = |connection: &&Weak<Channel>| connection.strong_count() < pool.per_connection;
-        let found = pool.further.iter().filter(has_room).find_map(Weak::upgrade);
+        let has_capacity = |connection: &&Weak<Channel>| connection.strong_count() < pool.per_connection;
+        let found = pool.further.iter().filter(has_capacity).find_map(Weak::upgrade);
         found.unwrap_or_else(|| {
             let connection = Arc::new(self.route.channel(self.endpoint.clone()));
             pool.further.push(Arc::downgrade(&connection));

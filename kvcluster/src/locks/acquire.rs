@@ -125,16 +125,16 @@ impl Candidate {
         let put = Write::new().when(self.key.clone(), Test::Absent);
         let put = put.put_with_ttl(self.key.clone(), self.value.clone(), self.ttl);
         let mut sent = Instant::now();
-        let answer = self.client.commit(None, put).await.inspect_err(|error| {
+        let response = self.client.commit(None, put).await.inspect_err(|error| {
             if let Error::CommitUnknown { write, .. } = error {
                 tokio::spawn(self.clone().withdraw(write.clone()));
             }
         })?;
-        if answer.failure.is_some() {
-            return Ok(Tried::Taken(answer.timestamp));
+        if response.failure.is_some() {
+            return Ok(Tried::Taken(response.timestamp));
         }
-        let (lease, deadline) = (self.lease(answer.timestamp), self.client.deadline());
-        // So late an answer leaves too little of the TTL, and the lock may even have passed to another.
+        let (lease, deadline) = (self.lease(response.timestamp), self.client.deadline());
+        // So late a response leaves too little of the TTL, and the lock may even have passed to another.
         while sent.elapsed() > lease.ttl / 2 {
             match timeout_at(deadline.into(), lease.renew()).await {
                 Ok(Some(renewed)) => sent = renewed,

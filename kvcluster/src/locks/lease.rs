@@ -32,7 +32,7 @@ pub(super) struct Lease {
 
 impl Lease {
     /// Returns the trust that a successful request gives. It counts from when the request was first sent, because the
-    /// answer may be that of a retry, long after the lease has ended.
+    /// response may be that of a retry, long after the lease has ended.
     pub(super) fn trust(&self, sent: Instant) -> Trust {
         Trust(watch::Sender::new(self.trusted_until(sent)))
     }
@@ -64,7 +64,7 @@ impl Lease {
         loop {
             tokio::select! {
                 biased;
-                Some((sent, answer)) = unanswered.next() => match answer {
+                Some((sent, response)) = unanswered.next() => match response {
                     Ok(Some(_)) => return Some(sent),
                     Ok(None) => return None,
                     Err(error) => tracing::debug!(%error, "a lock was not renewed"),
@@ -80,11 +80,11 @@ impl Lease {
     pub(super) async fn write(&self, mut write: Write) -> Result<WriteResponse, Error> {
         // Only the first condition that fails is reported.
         write.conditions.insert(0, Test::VersionIs(self.version).on(self.key.clone()));
-        let mut answer = self.client.write(write).await?;
-        if let Some(failure) = &mut answer.failure {
+        let mut response = self.client.write(write).await?;
+        if let Some(failure) = &mut response.failure {
             failure.index = failure.index.checked_sub(1).ok_or_else(|| self.lost())?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     pub(super) async fn release(&self) -> Result<(), Error> {

@@ -30,7 +30,7 @@ pub(crate) struct Sessions {
     /// Lets one caller at a time open a session. The others wait, and usually find room in the new session.
     pub opening: Semaphore,
     /// Notified when there is room again after all sessions of a lane were full.
-    pub room: Lanes<Notify>,
+    pub capacity: Lanes<Notify>,
 }
 
 #[derive(Debug)]
@@ -65,7 +65,7 @@ pub(crate) enum Full {
 impl Sessions {
     pub(crate) fn new() -> Self {
         let (pool, unsettled) = Default::default();
-        Self { pool, unsettled, opening: Semaphore::new(1), room: Lanes::new(Notify::new) }
+        Self { pool, unsettled, opening: Semaphore::new(1), capacity: Lanes::new(Notify::new) }
     }
 
     /// Returns a number for a write in this lane.
@@ -127,7 +127,7 @@ impl Sessions {
         session.window.give_back(number);
         let lane = session.lane;
         drop(pool);
-        self.room[lane].notify_one();
+        self.capacity[lane].notify_one();
     }
 
     /// Removes and returns the sessions that have no number in use.

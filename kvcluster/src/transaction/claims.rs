@@ -23,7 +23,7 @@ const RELEASE_DEADLINE: Timeout = Timeout::Growing(Duration::from_secs(1));
 pub(super) struct Claims {
     client: Client,
     pub(super) priority: Option<Priority>,
-    /// The first key of each claim that may exist, including those without an answer yet.
+    /// The first key of each claim that may exist, including those without a response yet.
     held: Mutex<BTreeSet<Bytes>>,
 }
 
@@ -60,9 +60,9 @@ impl Claims {
                 shared,
                 keyspace: String::new(),
             };
-            let answer = self.client.claim_until(claim, deadline).await?;
-            timestamp = timestamp.max(answer.timestamp);
-            let Some(resume) = answer.resume else { return Ok(timestamp) };
+            let response = self.client.claim_until(claim, deadline).await?;
+            timestamp = timestamp.max(response.timestamp);
+            let Some(resume) = response.resume else { return Ok(timestamp) };
             key = resume;
         }
     }

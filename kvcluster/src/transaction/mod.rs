@@ -182,18 +182,18 @@ impl Transaction {
         let noted = self
             .claims
             .expect(write.operations.iter().flat_map(|of| &of.kind).map(|kind| kind.key().clone()));
-        let answer = self.snapshot.client.commit(self.claims.priority, write).await;
-        if !matches!(answer, Err(Error::Conflict { .. })) {
+        let response = self.snapshot.client.commit(self.claims.priority, write).await;
+        if !matches!(response, Err(Error::Conflict { .. })) {
             self.claims.forget(|key| noted.contains(key));
         }
-        let answer = answer.map_err(reworded)?;
-        if answer.failure.is_some() {
+        let response = response.map_err(reworded)?;
+        if response.failure.is_some() {
             let message = "a condition of the transaction failed without a conflict".to_owned();
             return Err(Error::Unexpected { address: "the leader".to_owned(), message });
         }
         // The commit has released the claims in its ranges.
         self.claims.forget(|key| self.read.contains(key) || self.changes.get(key).is_some());
-        Ok(answer.timestamp)
+        Ok(response.timestamp)
     }
 
     /// Prepares the next try. If the transaction is `contended` or has read for update, that begins with claims on

@@ -70,9 +70,9 @@ impl Snapshot {
     }
 
     pub(super) async fn versioned(&mut self, key: Bytes) -> Result<Option<VersionedValue>, Error> {
-        let answer = self.client.get(key).await.inspect_err(|error| self.failed(error))?;
-        self.answered(answer.timestamp);
-        Ok(answer.value)
+        let response = self.client.get(key).await.inspect_err(|error| self.failed(error))?;
+        self.answered(response.timestamp);
+        Ok(response.value)
     }
 
     pub(super) async fn values(&mut self, keys: Vec<Bytes>) -> Result<Vec<Option<Bytes>>, Error> {

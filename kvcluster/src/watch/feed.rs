@@ -11,7 +11,7 @@ use super::changes::{Changes, Held};
 use crate::client::Client;
 use crate::error::Error;
 use crate::link::{Link, Responses};
-use crate::place::Place;
+use crate::target::Target;
 
 /// A stream counts as broken after this time without a response. A node sends one every 10 s, and gives up after 30 s.
 const SILENCE: Duration = Duration::from_secs(35);
@@ -116,7 +116,7 @@ impl Opener {
 
     async fn attempt(&mut self) -> Result<(Responses, WatchResponse), Error> {
         let (router, now) = (&self.client.core.router, Instant::now());
-        let lane = router.lane(Some(Place::At(&self.request.start)), now);
+        let lane = router.lane(Some(Target::At(&self.request.start)), now);
         let link = router.route_in(lane, self.client.read_from, self.last.as_ref(), now);
         self.last = Some(link.clone());
         if let Some(cluster) = link.watches.cluster()

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proto::v1::ChangesRequest;
 use proto::v1::batch_item::Request;
-use proto::v1::batch_result::Result as Answer;
+use proto::v1::batch_result::Result as Response;
 
 use super::Event;
 use crate::call::mismatch;
@@ -43,7 +43,7 @@ impl Client {
         let request =
             ChangesRequest { start, end, after, until, wait_millis: WAIT_MILLIS, ..Default::default() };
         match self.core.repeatable(Request::Changes(request), ReadFrom::Leader, self.deadline()).await? {
-            Answer::Changes(page) => Ok(ChangesPage {
+            Response::Changes(page) => Ok(ChangesPage {
                 events: page.events.into_iter().map(Event::from_proto).collect(),
                 closed: page.closed,
                 resume: page.resume,

@@ -8,8 +8,8 @@ const RETENTION: Duration = Duration::from_secs(150);
 /// Enough for a garbage collection.
 const SWEEP: Duration = Duration::from_secs(30);
 
-fn is_too_old<T>(answer: &Result<T, Error>) -> bool {
-    matches!(answer, Err(Error::TooOld { .. }))
+fn is_too_old<T>(response: &Result<T, Error>) -> bool {
+    matches!(response, Err(Error::TooOld { .. }))
 }
 
 /// Writes until the versions at `timestamp` are gone. The threshold of the garbage collection rises only with new

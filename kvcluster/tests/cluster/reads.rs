@@ -33,8 +33,8 @@ async fn reads_are_as_fresh_as_requested() {
 async fn all_pages_show_one_moment() {
     let (_cluster, client) = three().await;
     let key = |number: u32| format!("k{number:05}");
-    for answer in join_all((0..2_500).map(|number| client.put(key(number), number.to_string()))).await {
-        answer.unwrap();
+    for response in join_all((0..2_500).map(|number| client.put(key(number), number.to_string()))).await {
+        response.unwrap();
     }
     let mut pages = client.pages(Scan::prefix("k"));
     let first = pages.next().await.unwrap().unwrap();

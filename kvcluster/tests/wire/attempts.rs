@@ -79,8 +79,8 @@ async fn settled_as(settled: Act) -> (Node, Result<PutResponse, Error>) {
 
 #[tokio::test]
 async fn writes_are_settled_before_their_outcome_is_called_unknown() {
-    let answer = Some(WriteResponse { timestamp: 7, ..WriteResponse::default() });
-    let (node, done) = settled_as(Act::Answer(Answer::Settle(SettleResponse { answer }))).await;
+    let response = Some(WriteResponse { timestamp: 7, ..WriteResponse::default() });
+    let (node, done) = settled_as(Act::Answer(Answer::Settle(SettleResponse { answer: response }))).await;
     assert_eq!(done.unwrap().timestamp, 7);
     let asked = node.seen(|seen| {
         seen.items.iter().find_map(|item| match item {
@@ -185,7 +185,7 @@ async fn leader_is_found_and_followed() {
         let leader_address = address.clone();
         error(Kind::NotLeader(NotLeader { leader_node: 2, leader_address }))
     };
-    // The only hint to the leader is the answer of a follower.
+    // The only hint to the leader is the response of a follower.
     let follower = Node::start(redirect).await;
     let client = follower.builder().connect().await.unwrap();
     // After a redirection the client asks all nodes for the members. Neither node may answer that there is no leader.
@@ -194,7 +194,7 @@ async fn leader_is_found_and_followed() {
     client.put("k", "v").await.unwrap();
     assert_eq!(follower.seen(|seen| seen.items.len()), 2);
     assert_eq!(leader.seen(|seen| seen.attempts().len()), 1);
-    // The answer to `GetCluster` names the leader.
+    // The response to `GetCluster` names the leader.
     let follower = Node::start(|_, _| Act::Silence).await;
     follower.says(1, 2, &[(1, follower.address), (2, leader.address)]);
     let client = follower.builder().connect().await.unwrap();

@@ -1,5 +1,5 @@
 //! Tests what the client sends and how it reacts to answers, silence and broken connections, against a mock node whose
-//! answers are scripted by the test. The tests in `tests/cluster` use real nodes.
+//! responses are scripted by the test. The tests in `tests/cluster` use real nodes.
 
 mod attempts;
 mod distance;

@@ -10,8 +10,8 @@ use crate::wire::node::{Act, Node, attempt, done};
 async fn concurrent_writes_share_messages_and_sessions() {
     let node = Node::start(|_, _| done()).await;
     let client = node.builder().connect().await.unwrap();
-    for answer in join_all((0..1_000).map(|key| client.put(format!("{key}"), "v"))).await {
-        answer.unwrap();
+    for response in join_all((0..1_000).map(|key| client.put(format!("{key}"), "v"))).await {
+        response.unwrap();
     }
     node.seen(|seen| {
         assert!(seen.messages.len() < 50, "{:?}", seen.messages);

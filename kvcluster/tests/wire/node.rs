@@ -65,7 +65,7 @@ pub struct Node {
     pub address: SocketAddr,
     seen: Arc<Mutex<Seen>>,
     script: Arc<Script>,
-    /// The answer to `GetCluster`. If it is `None`, the call fails.
+    /// The response to `GetCluster`. If it is `None`, the call fails.
     cluster: Arc<Mutex<Option<GetClusterResponse>>>,
     routes: Arc<Mutex<GetRoutesResponse>>,
     /// What the next calls of `Watch` send.
@@ -165,10 +165,10 @@ impl Node {
             let mut results = Vec::new();
             for BatchItem { id, request, .. } in request.items {
                 match self.act(request.unwrap()) {
-                    Act::Answer(answer) => results.push(BatchResult { id, result: Some(answer) }),
-                    Act::Late(after, answer) => {
+                    Act::Answer(response) => results.push(BatchResult { id, result: Some(response) }),
+                    Act::Late(after, response) => {
                         let answers = answers.clone();
-                        let results = vec![BatchResult { id, result: Some(answer) }];
+                        let results = vec![BatchResult { id, result: Some(response) }];
                         tokio::spawn(async move {
                             tokio::time::sleep(after).await;
                             answers.send(Ok(BatchResponse { results })).ok();
@@ -352,7 +352,7 @@ impl Cluster for Node {
         &self,
         _: Request<GetClusterRequest>,
     ) -> Result<Response<GetClusterResponse>, Status> {
-        let answer = self.cluster.lock().unwrap().clone();
-        answer.map(Response::new).ok_or_else(|| Status::unavailable("scripted by the test"))
+        let response = self.cluster.lock().unwrap().clone();
+        response.map(Response::new).ok_or_else(|| Status::unavailable("scripted by the test"))
     }
 }

@@ -4,26 +4,26 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
-use operator_plan::{Doubt, NodeId, Observed, Uid};
+use operator_plan::{NodeId, Observed, Precondition, Uid};
 
 use super::Act;
 use crate::error::Error;
 use crate::live::described;
 use crate::objects::{labels, names};
-use crate::observe::answer;
+use crate::observe::response;
 
 impl Act<'_> {
     /// Checks all doubts, one after the other.
     ///
     /// # Errors
     /// Fails if something differs from what was observed, or cannot be looked up.
-    pub async fn confirm(self, observed: &Observed, doubts: &[Doubt]) -> Result<(), Error> {
-        for doubt in doubts {
-            match *doubt {
-                Doubt::Claims => self.confirm_claims(observed).await?,
-                Doubt::Claim(node) => self.confirm_claim(observed, node).await?,
-                Doubt::Leader(node) => self.confirm_leader(observed, node).await?,
-                Doubt::Pods(node) => self.confirm_pods(observed, node).await?,
+    pub async fn confirm(self, observed: &Observed, preconditions: &[Precondition]) -> Result<(), Error> {
+        for precondition in preconditions {
+            match *precondition {
+                Precondition::Claims => self.confirm_claims(observed).await?,
+                Precondition::Claim(node) => self.confirm_claim(observed, node).await?,
+                Precondition::Leader(node) => self.confirm_leader(observed, node).await?,
+                Precondition::Pods(node) => self.confirm_pods(observed, node).await?,
             }
         }
         Ok(())
@@ -57,7 +57,7 @@ impl Act<'_> {
     }
 
     async fn confirm_leader(self, observed: &Observed, node: NodeId) -> Result<(), Error> {
-        let live = self.leader()?.status().await.ok().and_then(|status| answer(&status).leads);
+        let live = self.leader()?.status().await.ok().and_then(|status| response(&status).leads);
         if observed.still_leads(node, live.as_ref()) {
             return Ok(());
         }

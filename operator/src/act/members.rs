@@ -17,13 +17,13 @@ impl Act<'_> {
 
     /// Returns the node in the pod of a member.
     fn node(&self, node: NodeId) -> Result<Node, Error> {
-        let found = self.seen.members.get(&node).and_then(|sight| sight.node.clone());
+        let found = self.observations.members.get(&node).and_then(|observation| observation.node.clone());
         found.ok_or_else(|| Error::Outdated { what: format!("the pod of member {node}") })
     }
 
     pub(super) fn leader(&self) -> Result<Node, Error> {
         let leader =
-            self.seen.leader_at().ok_or_else(|| Error::Outdated { what: "the leader".to_owned() })?;
+            self.observations.leader_at().ok_or_else(|| Error::Outdated { what: "the leader".to_owned() })?;
         self.node(leader)
     }
 

@@ -8,7 +8,7 @@ use operator_plan::Action;
 
 use crate::error::Error;
 use crate::live::Live;
-use crate::observe::Seen;
+use crate::observe::Observations;
 
 /// Carries out the actions of a single pass.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,7 @@ pub struct Act<'a> {
     /// The cluster as it was just read, and its objects.
     pub live: Live<'a>,
     /// What was observed of its members.
-    pub seen: &'a Seen,
+    pub observations: &'a Observations,
 }
 
 impl Act<'_> {
@@ -24,7 +24,7 @@ impl Act<'_> {
     /// before it is changed, and left alone if it is not the one that the plan was based on.
     ///
     /// # Errors
-    /// Fails if the object is a different one, the lease is not held, or a request is refused or gets no answer.
+    /// Fails if the object is a different one, the lease is not held, or a request is refused or gets no response.
     pub async fn perform(self, action: &Action) -> Result<(), Error> {
         match action {
             Action::RecordClusterId
@@ -34,7 +34,7 @@ impl Act<'_> {
             | Action::RecordRestore { .. }
             | Action::RecordRecovery(_)
             | Action::RecordRecoveryEnd
-            | Action::RecordFounded { .. }
+            | Action::RecordNewCluster { .. }
             | Action::RecordAvailable => Ok(()),
             Action::CreateJob(task) => self.create_job(task).await,
             Action::DeleteJob { name, uid } => self.delete_job(name, uid).await,

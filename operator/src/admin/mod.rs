@@ -10,7 +10,6 @@ use std::time::Duration;
 use admin_client::{Dialer, Kind};
 use proto::admin::v1 as pb;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 use tonic::{Response, Status};
 
 pub use error::AdminError;
@@ -18,13 +17,13 @@ pub use error::AdminError;
 /// The port on which a node accepts administration calls.
 pub const PORT: u16 = 7401;
 /// Timeout of a status request. A healthy node answers much faster.
-pub const STATUS_PATIENCE: Duration = Duration::from_secs(2);
+pub const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change. A majority has to commit it first, possibly several in a row.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(20);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of a change of the policy. It is short, because repairs come later in the same pass.
-const POLICY_PATIENCE: Duration = Duration::from_secs(5);
+const POLICY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a change of the layout. It is short, because a repair may be waiting for the next pass.
-const LAYOUT_PATIENCE: Duration = Duration::from_secs(5);
+const LAYOUT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client of a node. Clones share one connection, which is established on demand and re-established when it breaks.
 #[derive(Clone, Debug)]
@@ -42,7 +41,7 @@ impl Node {
     }
 
     fn reach(address: SocketAddr, tls: Option<Arc<tls::Client>>) -> Option<Self> {
-        let dialer = Dialer { connect_timeout: Some(STATUS_PATIENCE), ..Dialer::new(CHANGE_PATIENCE, tls) };
+        let dialer = Dialer { connect_timeout: Some(STATUS_TIMEOUT), ..Dialer::new(CHANGE_TIMEOUT, tls) };
         let client = admin_client::Node::new(&address.to_string(), &dialer).ok()?;
         Some(Self { address, client, tls: dialer.tls })
     }
@@ -58,15 +57,15 @@ impl Node {
     /// # Errors
     /// Fails if the node does not answer in time.
     pub async fn status(mut self) -> Result<pb::NodeStatusResponse, AdminError> {
-        let answer = self.client.admin.node_status(pb::NodeStatusRequest {});
-        within("NodeStatus", self.address, STATUS_PATIENCE, answer).await
+        let response = self.client.admin.node_status(pb::NodeStatusRequest {});
+        within("NodeStatus", self.address, STATUS_TIMEOUT, response).await
     }
 
     /// Returns why a TLS handshake with the node fails. `None` if certificates are not the reason why it cannot be reached.
     pub async fn refused_handshake(&self) -> Option<String> {
         let (tls, host) = (self.tls.as_ref()?, self.address.ip().to_string());
         let attempt = async { tls.refusal(&host, TcpStream::connect(self.address).await.ok()?).await };
-        timeout(STATUS_PATIENCE, attempt).await.ok()?
+        tokio::time::timeout(STATUS_TIMEOUT, attempt).await.ok()?
     }
 
     /// Returns the policy that the node has applied.
@@ -74,8 +73,8 @@ impl Node {
     /// # Errors
     /// Fails if the node does not answer in time.
     pub async fn policy(mut self) -> Result<pb::GetPolicyResponse, AdminError> {
-        let answer = self.client.security.get_policy(pb::GetPolicyRequest {});
-        within("GetPolicy", self.address, STATUS_PATIENCE, answer).await
+        let response = self.client.security.get_policy(pb::GetPolicyRequest {});
+        within("GetPolicy", self.address, STATUS_TIMEOUT, response).await
     }
 
     /// Replaces the policy.
@@ -83,8 +82,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_policy(mut self, request: pb::SetPolicyRequest) -> Result<(), AdminError> {
-        let answer = self.client.security.set_policy(request);
-        within("SetPolicy", self.address, POLICY_PATIENCE, answer).await.map(drop)
+        let response = self.client.security.set_policy(request);
+        within("SetPolicy", self.address, POLICY_TIMEOUT, response).await.map(drop)
     }
 
     /// Bootstraps a cluster.
@@ -92,8 +91,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn bootstrap(mut self, request: pb::BootstrapRequest) -> Result<(), AdminError> {
-        let answer = self.client.admin.bootstrap(request);
-        within("Bootstrap", self.address, CHANGE_PATIENCE, answer).await.map(drop)
+        let response = self.client.admin.bootstrap(request);
+        within("Bootstrap", self.address, CHANGE_TIMEOUT, response).await.map(drop)
     }
 
     /// Reserves a new node id, or returns the one that is already reserved.
@@ -101,8 +100,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn reserve(mut self, request: pb::ReserveMemberRequest) -> Result<u64, AdminError> {
-        let answer = self.client.admin.reserve_member(request);
-        within("ReserveMember", self.address, CHANGE_PATIENCE, answer).await.map(|reserved| reserved.node)
+        let response = self.client.admin.reserve_member(request);
+        within("ReserveMember", self.address, CHANGE_TIMEOUT, response).await.map(|reserved| reserved.node)
     }
 
     /// Adds the reserved node as a learner.
@@ -110,8 +109,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn add_learner(mut self, request: pb::AddLearnerRequest) -> Result<(), AdminError> {
-        let answer = self.client.admin.add_learner(request);
-        within("AddLearner", self.address, CHANGE_PATIENCE, answer).await.map(drop)
+        let response = self.client.admin.add_learner(request);
+        within("AddLearner", self.address, CHANGE_TIMEOUT, response).await.map(drop)
     }
 
     /// Carries out changes back to back. The response says how many were committed, and why not all.
@@ -122,8 +121,8 @@ impl Node {
         mut self,
         request: pb::ChangeMembersRequest,
     ) -> Result<pb::ChangeResponse, AdminError> {
-        let (call, answer) = ("ChangeMembers", self.client.admin.change_members(request));
-        let changed = within(call, self.address, CHANGE_PATIENCE, answer).await?;
+        let (call, response) = ("ChangeMembers", self.client.admin.change_members(request));
+        let changed = within(call, self.address, CHANGE_TIMEOUT, response).await?;
         if changed.committed > 0 || changed.error.is_empty() {
             return Ok(changed);
         }
@@ -136,8 +135,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_layout(mut self, request: pb::SetLayoutRequest) -> Result<(), AdminError> {
-        let answer = self.client.ranges.set_layout(request);
-        within("SetLayout", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
+        let response = self.client.ranges.set_layout(request);
+        within("SetLayout", self.address, LAYOUT_TIMEOUT, response).await.map(drop)
     }
 
     /// Changes the regions of members, and the rules.
@@ -145,8 +144,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn set_regions(mut self, request: pb::SetRegionsRequest) -> Result<(), AdminError> {
-        let answer = self.client.ranges.set_regions(request);
-        within("SetRegions", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
+        let response = self.client.ranges.set_regions(request);
+        within("SetRegions", self.address, LAYOUT_TIMEOUT, response).await.map(drop)
     }
 
     /// Lets a member take ranges again.
@@ -154,8 +153,8 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn cancel_drain(mut self, node: u64) -> Result<(), AdminError> {
-        let answer = self.client.ranges.drain_node(pb::DrainNodeRequest { node, cancel: true });
-        within("DrainNode", self.address, LAYOUT_PATIENCE, answer).await.map(drop)
+        let response = self.client.ranges.drain_node(pb::DrainNodeRequest { node, cancel: true });
+        within("DrainNode", self.address, LAYOUT_TIMEOUT, response).await.map(drop)
     }
 
     /// Starts a transfer of leadership.
@@ -163,22 +162,22 @@ impl Node {
     /// # Errors
     /// Fails if the node refuses or cannot be reached.
     pub async fn transfer(mut self, to: u64) -> Result<(), AdminError> {
-        let answer = self.client.admin.transfer_leadership(pb::TransferLeadershipRequest { to });
-        within("TransferLeadership", self.address, STATUS_PATIENCE, answer).await.map(drop)
+        let response = self.client.admin.transfer_leadership(pb::TransferLeadershipRequest { to });
+        within("TransferLeadership", self.address, STATUS_TIMEOUT, response).await.map(drop)
     }
 }
 
 async fn within<T>(
     call: &'static str,
     address: SocketAddr,
-    patience: Duration,
-    answer: impl Future<Output = Result<Response<T>, Status>>,
+    timeout: Duration,
+    response: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, AdminError> {
-    let cause = match timeout(patience, answer).await {
+    let cause = match tokio::time::timeout(timeout, response).await {
         Ok(Ok(response)) => return Ok(response.into_inner()),
         Ok(Err(status)) => status.into(),
         Err(_) => {
-            admin_client::Error::new(Kind::NoResponse, format!("no response in {} s", patience.as_secs()))
+            admin_client::Error::new(Kind::NoResponse, format!("no response in {} s", timeout.as_secs()))
         }
     };
     Err(AdminError { call, address, cause: Box::new(cause) })

@@ -5,7 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::place::Place;
+use super::destination::Destination;
 
 /// The backup to take.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -33,10 +33,10 @@ pub struct KvBackupSpec {
     pub cluster: String,
 
     /// The bucket to write to.
-    pub place: Place,
+    pub place: Destination,
 
-    /// This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-    /// from. The condition Ready names the id when it is needed.
+    /// This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+    /// restored from. The condition Ready names the id when it is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(validation = id_rule("besideOthers"))]
@@ -64,7 +64,7 @@ pub(super) fn rate_rule() -> kube::core::Rule {
 }
 
 /// Standalone: a full copy, after which the cluster keeps nothing for a next run.
-/// Base and Changes: an extra run of the schedule for the same place.
+/// Base and Changes: an extra run of the schedule for the same destination.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BackupKind {
     /// A full copy, after which the cluster keeps nothing for a next run.
@@ -85,7 +85,7 @@ pub struct KvBackupStatus {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
 
-    /// Id under which the place has the backup.
+    /// Id under which the destination has the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
 

@@ -2,12 +2,12 @@
 
 mod access;
 mod backup;
+mod destination;
 mod etcd;
-mod founding;
-mod place;
 mod pods;
 mod raft;
 mod ranges;
+mod recovery;
 mod regions;
 mod schedule;
 mod security;
@@ -18,12 +18,12 @@ mod storage;
 
 pub use access::{KvAccess, Verb};
 pub use backup::{BackupKind, Interval, KvBackup, KvBackupStatus};
+pub use destination::Destination;
 pub use etcd::Etcd;
-pub use founding::{AcceptedPlan, RecoveryPlan, RecoveryStatus, RestoreFrom, RestoreStatus};
-pub use place::Place;
 pub use pods::PullPolicy;
 pub use raft::{RaftTimings, ReadMode};
 pub use ranges::RangesStatus;
+pub use recovery::{AcceptedPlan, RecoveryPlan, RecoveryStatus, RestoreFrom, RestoreStatus};
 pub use regions::RegionRule;
 pub use schedule::{KvBackupSchedule, KvBackupScheduleStatus, LastRun};
 pub use security::{

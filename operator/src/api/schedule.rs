@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::{Interval, id_rule, rate_rule};
-use super::place::Place;
+use super::destination::Destination;
 
 /// When to take backups, and how long to keep them.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -41,10 +41,10 @@ pub struct KvBackupScheduleSpec {
     pub cluster: String,
 
     /// The bucket to write to.
-    pub place: Place,
+    pub place: Destination,
 
-    /// This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-    /// from. The condition Ready names the id when it is needed.
+    /// This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+    /// restored from. The condition Ready names the id when it is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(validation = id_rule("besideOthers"))]
@@ -72,7 +72,7 @@ pub struct KvBackupScheduleSpec {
     pub trials: Option<String>,
 
     /// How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
-    /// that share a place all follow the longest.
+    /// that share a destination all follow the longest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(
@@ -131,7 +131,7 @@ fn age_rule() -> kube::core::Rule {
         .message("an age must be a number of minutes, hours or days, as in 30m, 3h or 8d")
 }
 
-/// What the place holds of the cluster, as the last successful run has read it.
+/// What the destination holds of the cluster, as the last successful run has read it.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct KvBackupScheduleStatus {
@@ -140,7 +140,7 @@ pub struct KvBackupScheduleStatus {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
 
-    /// The place that the other fields describe.
+    /// The destination that the other fields describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
 
@@ -148,11 +148,11 @@ pub struct KvBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
 
-    /// When the place or the cluster last changed, so that the earlier backups no longer counted.
+    /// When the destination or the cluster last changed, so that the earlier backups no longer counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
 
-    /// When the place was read.
+    /// When the destination was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_at: Option<Time>,
 
@@ -172,7 +172,7 @@ pub struct KvBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_gap: Option<Time>,
 
-    /// Whether the latest state is ambiguous, as when copies of the cluster have written to the place.
+    /// Whether the latest state is ambiguous, as when copies of the cluster have written to the destination.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub forked: bool,
 
@@ -180,7 +180,7 @@ pub struct KvBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub last_runs: Vec<LastRun>,
 
-    /// Why the last backup could not delete the layers that are no longer needed.
+    /// Why the last run could not delete the backups that are no longer needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune_error: Option<String>,
 }

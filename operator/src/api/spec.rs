@@ -11,10 +11,10 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use super::etcd::Etcd;
-use super::founding::RestoreFrom;
 use super::pods::{self, PullPolicy};
 use super::raft::{self, RaftTimings, ReadMode};
 use super::ranges::RangesSpec;
+use super::recovery::RestoreFrom;
 use super::regions;
 use super::security::{Access, Tls, TlsSecrets};
 use super::sql::Sql;

@@ -6,8 +6,8 @@ use proto::admin::v1 as pb;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::founding::{RecoveryStatus, RestoreStatus};
 use super::ranges::RangesStatus;
+use super::recovery::{RecoveryStatus, RestoreStatus};
 use super::security::SecurityStatus;
 
 /// The observed state of the cluster.
@@ -35,7 +35,7 @@ pub struct KvClusterStatus {
     pub leader: Option<u64>,
 
     /// The ranges that hold the keys. Only `total` is present while the cluster has no leader, and the figures about
-    /// places and moves only once it has been split.
+    /// placement and moves only once it has been split.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranges: Option<RangesStatus>,
 

@@ -36,8 +36,8 @@ fn max_trial_age(schedule: &KvBackupSchedule) -> i64 {
         .unwrap_or_else(|| pause(schedule, Run::Trial).unwrap_or(0).max(7 * DAY).saturating_add(DAY))
 }
 
-/// Returns the schedule whose `keepFor` counts. The schedules of one cluster share the layers in a place, so that is the
-/// one that keeps them longest.
+/// Returns the schedule whose `keepFor` counts. The schedules of one cluster share the backups in a destination, so
+/// that is the one that keeps them longest.
 pub(super) fn keeper<'a>(own: &'a KvBackupSchedule, all: &'a [KvBackupSchedule]) -> &'a KvBackupSchedule {
     let shares =
         |of: &KvBackupSchedule| of.spec.cluster == own.spec.cluster && of.spec.place.is_same(&own.spec.place);

@@ -34,7 +34,7 @@ use operator_plan::{Kind, Truth};
 use serde::Serialize;
 use serde_json::json;
 
-use crate::api::{KvBackup, KvBackupSchedule, KvCluster, Place};
+use crate::api::{Destination, KvBackup, KvBackupSchedule, KvCluster};
 use crate::controller::Context;
 use crate::error::Error;
 use crate::live::{MANAGER, Object};
@@ -124,17 +124,17 @@ fn id_of(cluster: &KvCluster) -> Option<String> {
 /// Returns the state if a run has failed because it would put the cluster with this id beside the real data.
 fn decision(why: &str, id: &str) -> Option<State> {
     let message = format!(
-        "nothing is backed up, because the place has backups of an earlier cluster of this name, and this cluster was \
+        "nothing is backed up, because the destination has backups of an earlier cluster of this name, and this cluster was \
          not restored from the latest of them. To get that data back, delete this KvCluster and its volume claims, and \
-         create it with spec.restoreFrom. To keep this cluster instead, choose another place for backups and \
+         create it with spec.restoreFrom. To keep this cluster instead, choose another destination for backups and \
          restores, or set spec.besideOthers to \"{id}\""
     );
     (why.contains(BESIDE_OTHERS) && !why.contains(OLD_IMAGE)).then_some(State(DECISION_NEEDED, message))
 }
 
-/// Whether the user has chosen to keep this cluster although the place has a later or unrelated one of its name.
-fn may_begin_beside(cluster: &KvCluster, place: &Place, chosen: Option<&str>) -> bool {
-    let is_restored = status::recorded(cluster).founding.restored.is_some();
+/// Whether the user has chosen to keep this cluster although the destination has a later or unrelated one of its name.
+fn may_begin_beside(cluster: &KvCluster, place: &Destination, chosen: Option<&str>) -> bool {
+    let is_restored = status::recorded(cluster).recovery.restored.is_some();
     let from = cluster.spec.restore_from.as_ref().filter(|from| is_restored && from.place.is_same(place));
     // Both choices name a cluster, so that they do not count for the next one if they stay in a manifest.
     chosen.is_some_and(|chosen| id_of(cluster).as_deref() == Some(chosen))
@@ -144,7 +144,7 @@ fn may_begin_beside(cluster: &KvCluster, place: &Place, chosen: Option<&str>) ->
 /// Returns the arguments that take a backup of a cluster, with further `flags`.
 fn take(
     cluster: &KvCluster,
-    place: &Place,
+    place: &Destination,
     rate: Option<u64>,
     beside_others: Option<&str>,
     flags: &[&str],

@@ -16,9 +16,9 @@ use crate::workers::{self, Worker, hash, secret_name};
 
 /// Not at the full hour, when bases usually start.
 const HOURLY: &str = "30 * * * *";
-/// The log never ends with a summary, so its place is listed.
+/// The log never ends with a summary, so its destination is listed.
 const LISTINGS: &str = "*/5 * * * *";
-/// The name under which kvctl records the retention in the place. All schedules use the same one, so that a shorter
+/// The name under which kvctl records the retention in the destination. All schedules use the same one, so that a shorter
 /// `keepFor` replaces the record at once.
 const RETENTION_RECORD: (&str, &str) = ("KVCTL_SCHEDULE", "kubernetes");
 /// How long a Job stays after its end, unless a CronJob owns it.
@@ -108,8 +108,8 @@ impl<'a> Mark<'a> {
         Self::of(job.spec.as_ref()?.template.metadata.as_ref()?)
     }
 
-    /// Whether the run is about the place and the cluster of a status. `backed_up`: the cluster that it has reached, which
-    /// may have replaced the one that it was made for.
+    /// Whether the run is about the destination and the cluster of a status. `backed_up`: the cluster that it has
+    /// reached, which may have replaced the one that it was made for.
     pub fn is_about(self, status: &KvBackupScheduleStatus, backed_up: Option<&String>) -> bool {
         let id = backed_up.or(self.cluster_id);
         self.place == status.place.as_ref() && id.is_some() && id == status.cluster_id.as_ref()
@@ -143,7 +143,7 @@ impl Runs<'_> {
             let flags: Vec<&str> = flag.into_iter().chain(keep_for.as_deref()).collect();
             take(self.cluster, &spec.place, spec.bytes_per_second, spec.beside_others.as_deref(), &flags)
         };
-        // By its id, because an earlier cluster of this name may have written to the same place.
+        // By its id, because an earlier cluster of this name may have written to the same destination.
         let id = id_of(self.cluster).map(|id| format!("--cluster={id}"));
         let read =
             |command: &str| ["backup", command, &spec.place.url].map(str::to_owned).into_iter().chain(id);
@@ -156,8 +156,8 @@ impl Runs<'_> {
         }
     }
 
-    /// Returns the template of the pods of a run. Its annotations tell their place and their cluster, and whether they
-    /// are outdated.
+    /// Returns the template of the pods of a run. Its annotations tell their destination and their cluster, and whether
+    /// they are outdated.
     #[must_use]
     pub fn template(self, run: Run) -> PodTemplateSpec {
         let Self { cluster, schedule, platform, .. } = self;

@@ -20,7 +20,7 @@ const PRUNE_FAILS: &str = "PruneFails";
 const FAILING: &str = "RunFails";
 const RESTORES_ELSEWHERE: &str = "RestoresElsewhere";
 const OVERDUE: &str = "BackupOld";
-/// The log stores a layer every 10 s. If a listing finds none of this age, the log is stuck.
+/// The log stores a backup every 10 s. If a listing finds none of this age, the log is stuck.
 const LOG_LAG_SECONDS: i64 = 180;
 
 /// Maintains the runs of a schedule, and reports what they have found.
@@ -80,7 +80,7 @@ pub async fn pass_at(schedule: &KvBackupSchedule, context: &Context, now: Timest
     Ok(Next::requeue(BETWEEN_PASSES))
 }
 
-/// Returns what still holds of a status. The backups of another cluster, or in another place, do not count.
+/// Returns what still holds of a status. The backups of another cluster, or in another destination, do not count.
 fn carried_over(
     before: &KvBackupScheduleStatus,
     place: &str,
@@ -122,7 +122,7 @@ fn failing(
 /// Returns the state if the cluster has no recent backup that a restore would find.
 fn lacking(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, now: Timestamp) -> Option<State> {
     let Some(Time(newest)) = status.newest else {
-        return Some(State("NoBackupYet", "the place has no backup of this cluster yet".to_owned()));
+        return Some(State("NoBackupYet", "the destination has no backup of this cluster yet".to_owned()));
     };
     let age_at = |time: Timestamp| time.as_second() - newest.as_second();
     let (name, max_age) = (schedule.name_any(), ages::max_age(schedule));
@@ -144,15 +144,15 @@ fn lacking(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, now: Ti
     }
 }
 
-/// Returns the state if the cluster would look for its backups in a place that none of its schedules writes to. After a
-/// disaster, it would start empty or with old data.
+/// Returns the state if the cluster would look for its backups in a destination that none of its schedules writes to.
+/// After a disaster, it would start empty or with old data.
 fn restores_elsewhere(cluster: &KvCluster, all: &[KvBackupSchedule]) -> Option<State> {
     let from = cluster.spec.restore_from.as_ref()?;
     let writes_there =
         |of: &KvBackupSchedule| of.spec.cluster == cluster.name_any() && of.spec.place.is_same(&from.place);
     let why = format!(
         "after a disaster, the cluster would look for its backups in {}, which no schedule writes to: use the same \
-         place in the schedule and in spec.restoreFrom of the KvCluster",
+         destination in the schedule and in spec.restoreFrom of the KvCluster",
         from.place.url
     );
     (from.if_exists && from.is_latest_of(&backup_name(cluster)) && !all.iter().any(writes_there))
@@ -162,12 +162,13 @@ fn restores_elsewhere(cluster: &KvCluster, all: &[KvBackupSchedule]) -> Option<S
 fn running(schedule: &KvBackupSchedule, status: &KvBackupScheduleStatus, keeper: &KvBackupSchedule) -> State {
     let mut message = "the cluster has a recent backup".to_owned();
     if let Some(why) = &status.prune_error {
-        return State(PRUNE_FAILS, format!("{message}, but old layers cannot be deleted: {why}"));
+        return State(PRUNE_FAILS, format!("{message}, but old backups cannot be deleted: {why}"));
     }
     if keeper.uid() != schedule.uid() {
         let other = keeper.name_any();
-        message +=
-            &format!(". It is kept for as long as KvBackupSchedule {other} asks, which shares the place");
+        message += &format!(
+            ". It is kept for as long as KvBackupSchedule {other} asks, which shares the destination"
+        );
     }
     State(RUNNING, message)
 }

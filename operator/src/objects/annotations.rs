@@ -31,7 +31,7 @@ pub const ADMINISTRATOR: &str = "kvcluster.dev/administrator";
 pub const INPUTS: &str = "kvcluster.dev/inputs";
 /// On a Job of a KvCluster: what it does.
 pub const TASK: &str = "kvcluster.dev/task";
-/// On the pods of a KvBackupSchedule: the place that they use.
+/// On the pods of a KvBackupSchedule: the destination that they use.
 pub const PLACE: &str = "kvcluster.dev/place";
 /// On the pods of a KvBackupSchedule: the id of the cluster that they were made for.
 pub const BACKED_UP: &str = "kvcluster.dev/backed-up";

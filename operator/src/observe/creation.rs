@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, ListParams};
 use operator_plan::{Memory, NodeId};
 
-use super::Sight;
+use super::MemberObservation;
 use crate::clock;
 use crate::error::Error;
 use crate::kubernetes::Kube;
@@ -17,9 +17,14 @@ use crate::kubernetes::Kube;
 const RECENT_SECONDS: i64 = 20 * 60;
 
 /// Checks the members whose pods are missing.
-pub async fn check(kube: &Kube, namespace: &str, members: &mut BTreeMap<NodeId, Sight>, memory: &mut Memory) {
-    for (node, sight) in members {
-        let set = sight.set.as_deref().filter(|set| wants_pod(set) && sight.pod.is_none());
+pub async fn check(
+    kube: &Kube,
+    namespace: &str,
+    members: &mut BTreeMap<NodeId, MemberObservation>,
+    memory: &mut Memory,
+) {
+    for (node, observation) in members {
+        let set = observation.set.as_deref().filter(|set| wants_pod(set) && observation.pod.is_none());
         let Some(set) = set else {
             memory.has_pod(*node);
             continue;
@@ -28,7 +33,7 @@ pub async fn check(kube: &Kube, namespace: &str, members: &mut BTreeMap<NodeId, 
             continue;
         }
         let name = set.metadata.name.clone().unwrap_or_default();
-        sight.no_pod = refusal(kube, namespace, "StatefulSet", &name).await.unwrap_or_else(|error| {
+        observation.no_pod = refusal(kube, namespace, "StatefulSet", &name).await.unwrap_or_else(|error| {
             // The roles of earlier versions do not allow reading events.
             tracing::debug!(%node, %error, "cannot determine why its pod is missing");
             None

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use kube::api::{Api, ListParams};
 use operator_plan::{Memory, NodeId};
 
-use super::Sight;
+use super::MemberObservation;
 use crate::clock;
 use crate::error::Error;
 use crate::kubernetes::Kube;
@@ -24,17 +24,19 @@ const NAME: &str = "metadata.name";
 const MADE_FOR: &str = "volume.kubernetes.io/selected-node";
 
 /// Checks the members that do not report.
-pub async fn check(kube: &Kube, members: &mut BTreeMap<NodeId, Sight>, memory: &mut Memory) {
-    for (node, sight) in members {
-        let Some(claim) = sight.claim.as_deref().filter(|_| sight.status.is_none()) else { continue };
+pub async fn check(kube: &Kube, members: &mut BTreeMap<NodeId, MemberObservation>, memory: &mut Memory) {
+    for (node, observation) in members {
+        let Some(claim) = observation.claim.as_deref().filter(|_| observation.status.is_none()) else {
+            continue;
+        };
         if has_lost_its_volume(claim) {
-            sight.has_lost_volume = true;
+            observation.has_lost_volume = true;
             continue;
         }
         let Some(volume) = claim.spec.as_ref().and_then(|spec| spec.volume_name.as_deref()) else { continue };
         let now = clock::now();
         let known = memory.known_lost(*node, now);
-        sight.has_lost_volume = match known {
+        observation.has_lost_volume = match known {
             Some(known) => known,
             None => {
                 let made_for = claim.annotations().get(MADE_FOR).map(String::as_str);

@@ -15,11 +15,11 @@ use std::time::Duration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
-use operator_plan::{Look, MemberObjects, NodeId, Observed, Site};
+use operator_plan::{MemberObjects, NodeId, NodeObservations, Observed, Site};
 use proto::admin::v1::{NodeStatusResponse, SecurityStatus};
 
 pub use objects::is_ready;
-pub use reports::answer;
+pub use reports::response;
 pub use sites::Zones;
 
 use crate::admin::Node;
@@ -32,11 +32,11 @@ use crate::memory::Memory;
 use crate::objects::{is_current, labels, quantity, region, template_hash};
 use crate::security::Stored;
 use crate::status;
-use crate::workers::tasks::{self, SeenJob};
+use crate::workers::tasks::{self, ObservedJob};
 
 /// What was observed of a current or former member.
 #[derive(Clone, Debug, Default)]
-pub struct Sight {
+pub struct MemberObservation {
     /// Its volume claim.
     pub claim: Option<Arc<PersistentVolumeClaim>>,
     /// Its StatefulSet.
@@ -61,7 +61,7 @@ pub struct Sight {
     pub no_pod: Option<String>,
 }
 
-impl Sight {
+impl MemberObservation {
     /// Whether Kubernetes says that its node has started and is meant to go on.
     #[must_use]
     pub fn runs(&self) -> bool {
@@ -86,27 +86,27 @@ impl Sight {
 
 /// What was observed of a cluster.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Observations {
     /// The members by node id.
-    pub members: BTreeMap<NodeId, Sight>,
+    pub members: BTreeMap<NodeId, MemberObservation>,
     /// The Secrets, or why they cannot be read.
     pub stored: Result<Stored, String>,
     /// The Jobs for restores and recoveries. `None` if they cannot be listed.
-    pub jobs: Option<Vec<SeenJob>>,
+    pub jobs: Option<Vec<ObservedJob>>,
     /// The combined reports of the nodes.
-    look: Look,
+    nodes: NodeObservations,
 }
 
-impl Seen {
+impl Observations {
     /// Whether the client Service selects at least one of the pods.
     #[must_use]
     pub fn serves(&self) -> bool {
-        let mut pods = self.members.values().filter_map(|sight| sight.pod.as_deref());
+        let mut pods = self.members.values().filter_map(|observation| observation.pod.as_deref());
         pods.any(|pod| pod.labels().get(labels::SERVING).is_some_and(|value| value == labels::TRUE))
     }
 
     /// Observes the cluster. All nodes are queried concurrently.
-    pub async fn look(kube: &Kube, caches: &Caches, cluster: &KvCluster, memory: &mut Memory) -> Self {
+    pub async fn gather(kube: &Kube, caches: &Caches, cluster: &KvCluster, memory: &mut Memory) -> Self {
         // Before the nodes are asked, so that their reports show all that a finished Job has done.
         let jobs = tasks::look(Live { kube, cluster }).await;
         // The roles of earlier versions do not allow this, and only restores and recoveries need it.
@@ -115,9 +115,9 @@ impl Seen {
         let stored = Stored::read(kube, cluster, &members).await.map_err(|error| error.to_string());
         let reconnects = memory.dialer.follow(cluster, stored.as_ref().ok());
         memory.keep(|node| !reconnects && members.contains_key(node));
-        for (node, sight) in &mut members {
-            let ip = sight.pod.as_deref().and_then(objects::pod_ip);
-            sight.node = ip.and_then(|ip| memory.node(*node, ip));
+        for (node, observation) in &mut members {
+            let ip = observation.pod.as_deref().and_then(objects::pod_ip);
+            observation.node = ip.and_then(|ip| memory.node(*node, ip));
         }
         for node in reports::ask(cluster, &mut members, &memory.dialer).await {
             memory.disconnect(node);
@@ -127,22 +127,28 @@ impl Seen {
         memory.zones.locate(kube, &mut members, !cluster.spec.regions.is_empty()).await;
         let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
         creation::check(kube, namespace, &mut members, &mut memory.passes).await;
-        let answers = members.iter().map(|(node, sight)| (*node, sight.status.as_ref().map(answer)));
+        let answers =
+            members.iter().map(|(node, observation)| (*node, observation.status.as_ref().map(response)));
         let recorded = status::recorded(cluster);
-        let look = Look::new(answers.collect(), recorded.id_of_nodes(), &mut memory.passes, clock::now());
-        Self { members, stored, jobs, look }
+        let nodes = NodeObservations::new(
+            answers.collect(),
+            recorded.id_of_nodes(),
+            &mut memory.passes,
+            clock::now(),
+        );
+        Self { members, stored, jobs, nodes }
     }
 
     /// Returns the node that leads, as far as is known.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
-        self.look.leader
+        self.nodes.leader
     }
 
-    /// Returns the member at whose address the leader answers. See [`Look::leader_at`].
+    /// Returns the member at whose address the leader answers. See [`NodeObservations::leader_at`].
     #[must_use]
     pub fn leader_at(&self) -> Option<NodeId> {
-        self.look.leader_at
+        self.nodes.leader_at
     }
 
     /// Returns the report of the leader.
@@ -163,45 +169,45 @@ impl Seen {
                 template.clone_from(&wanted);
             }
         };
-        let member = |(node, sight): (&NodeId, &Sight)| {
-            let mut set = sight.set.as_ref().map(|set| objects::set(set, cluster));
-            let mut pod = sight.pod.as_ref().map(|pod| objects::pod(pod, sight.set.as_deref()));
-            let in_set = sight.set.as_deref().is_some_and(objects::set_has_tls_folder);
-            let in_pod = sight.pod.as_deref().is_some_and(objects::pod_has_tls_folder);
+        let member = |(node, observation): (&NodeId, &MemberObservation)| {
+            let mut set = observation.set.as_ref().map(|set| objects::set(set, cluster));
+            let mut pod = observation.pod.as_ref().map(|pod| objects::pod(pod, observation.set.as_deref()));
+            let in_set = observation.set.as_deref().is_some_and(objects::set_has_tls_folder);
+            let in_pod = observation.pod.as_deref().is_some_and(objects::pod_has_tls_folder);
             set.iter_mut().for_each(|set| by_meaning(&mut set.template, in_set));
             pod.iter_mut().for_each(|pod| by_meaning(&mut pod.template, in_pod));
             // A claim can be replaced by one in another region, and a person can add or remove the label.
-            if let Some(assigned) = sight.claim.as_deref().map(region::of_claim) {
+            if let Some(assigned) = observation.claim.as_deref().map(region::of_claim) {
                 let elsewhere = || operator_plan::Template("for another region".to_owned());
-                if sight.set.as_deref().and_then(region::of_set) != assigned {
+                if observation.set.as_deref().and_then(region::of_set) != assigned {
                     set.iter_mut().for_each(|set| set.template = elsewhere());
                 }
-                if sight.pod.as_deref().and_then(|pod| region::of_pod(&pod.metadata)) != assigned {
+                if observation.pod.as_deref().and_then(|pod| region::of_pod(&pod.metadata)) != assigned {
                     pod.iter_mut().for_each(|pod| pod.template = elsewhere());
                 }
             }
-            let has_started = sight.pod.as_deref().is_some_and(objects::has_started);
+            let has_started = observation.pod.as_deref().is_some_and(objects::has_started);
             let objects = MemberObjects {
-                claim: objects::claim(sight, cluster),
+                claim: objects::claim(observation, cluster),
                 set,
                 pod,
-                site: sight.site.clone(),
-                machine_region: sight.machine_region.clone(),
+                site: observation.site.clone(),
+                machine_region: observation.machine_region.clone(),
                 report: None,
-                copied_percent: sight.status.as_ref().and_then(reports::copied_percent),
-                silence: sight.silence.clone().filter(|_| has_started),
-                refused_handshake: sight.refused_handshake.clone(),
+                copied_percent: observation.status.as_ref().and_then(reports::copied_percent),
+                silence: observation.silence.clone().filter(|_| has_started),
+                refused_handshake: observation.refused_handshake.clone(),
                 lacks_certificate: self
                     .stored
                     .as_ref()
                     .map_or(in_set, |stored| stored.lacks_certificate(*node)),
-                no_pod: sight.no_pod.clone(),
+                no_pod: observation.no_pod.clone(),
             };
             (*node, objects)
         };
         let objects = self.members.iter().map(member).collect();
         let jobs = self.jobs.as_ref().map(|jobs| jobs.iter().map(|job| job.planned(cluster)).collect());
-        Observed { jobs, ..self.look.observed(spec(cluster), status::recorded(cluster), objects) }
+        Observed { jobs, ..self.nodes.observed(spec(cluster), status::recorded(cluster), objects) }
     }
 }
 
@@ -235,7 +241,7 @@ pub fn spec(cluster: &KvCluster) -> operator_plan::Spec {
         }),
         replace_after_millis: spec.replace_after.map(|after| millis(after.into())),
         template: operator_plan::Template(template_hash(spec)),
-        founding: operator_plan::FoundingSpec {
+        recovery: operator_plan::RecoverySpec {
             restores: spec.restore_from.is_some(),
             if_exists: spec.restore_from.as_ref().is_some_and(api::RestoreFrom::may_find_nothing),
             recover: cluster

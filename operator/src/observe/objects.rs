@@ -10,7 +10,7 @@ use kube::runtime::reflector::Store;
 use kube::{Resource, ResourceExt};
 use operator_plan::{ClusterId, NodeId, Template, Uid, VolumeSize};
 
-use super::Sight;
+use super::MemberObservation;
 use crate::api::KvCluster;
 use crate::caches::Caches;
 use crate::objects::container::CONTAINER;
@@ -29,8 +29,8 @@ const STUCK: [&str; 8] = [
 ];
 
 /// Returns all cached objects that have the name of a member of this cluster.
-pub fn of(caches: &Caches, cluster: &KvCluster) -> BTreeMap<NodeId, Sight> {
-    let mut members: BTreeMap<NodeId, Sight> = BTreeMap::new();
+pub fn of(caches: &Caches, cluster: &KvCluster) -> BTreeMap<NodeId, MemberObservation> {
+    let mut members: BTreeMap<NodeId, MemberObservation> = BTreeMap::new();
     for claim in all(&caches.claims, cluster) {
         if let Some(node) = node(cluster, &claim.name_any()) {
             members.entry(node).or_default().claim = Some(claim);
@@ -79,15 +79,15 @@ fn goes_with_another(object: &impl ResourceExt, cluster: &KvCluster) -> bool {
 }
 
 /// Converts the claim of a member.
-pub fn claim(sight: &Sight, cluster: &KvCluster) -> Option<operator_plan::Claim> {
-    let claim = sight.claim.as_deref()?;
+pub fn claim(observation: &MemberObservation, cluster: &KvCluster) -> Option<operator_plan::Claim> {
+    let claim = observation.claim.as_deref()?;
     Some(operator_plan::Claim {
         uid: uid(claim),
         cluster_id: claim.labels().get(labels::CLUSTER_ID).cloned().map(ClusterId),
         region: objects::region::of_claim(claim).cloned(),
         removed: objects::claim::is_removed(claim),
         deleting: is_deleting(claim) || goes_with_another(claim, cluster),
-        lost: sight.has_lost_volume,
+        lost: observation.has_lost_volume,
         volume: objects::claim::volume(claim),
         size: VolumeSize::Enough,
         not_grown: None,
@@ -256,7 +256,9 @@ mod tests {
                 "spec": { "image": "i", "storage": { "size": "1Gi" } } });
             let cluster: KvCluster = serde_json::from_value(cluster).unwrap();
             let live = Some(Arc::new(serde_json::from_value(live).unwrap()));
-            claim(&Sight { claim: live, ..Sight::default() }, &cluster).unwrap().deleting
+            claim(&MemberObservation { claim: live, ..MemberObservation::default() }, &cluster)
+                .unwrap()
+                .deleting
         };
         assert!(deleting("new") && !deleting("old"));
     }

@@ -5,31 +5,36 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use operator_plan::{
-    Answer, ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Origin, Placement, Position, Ranges,
-    Report, ReportedState, Restored, Role, Site, Tolerance,
+    ClusterId, DiskId, Layout, LeaderView, MemberView, NodeId, Origin, Placement, Position, Ranges, Report,
+    ReportedState, Restored, Role, Site, StatusResponse, Tolerance,
 };
 use proto::admin::v1::{self as pb, MemberRole, NodeState, NodeStatusResponse, RangeCounts};
 
 use super::objects::pod_ip;
-use super::{Sight, regions};
-use crate::admin::{AdminError, STATUS_PATIENCE};
+use super::{MemberObservation, regions};
+use crate::admin::{AdminError, STATUS_TIMEOUT};
 use crate::api::KvCluster;
 use crate::objects::names;
 use crate::security::Dialer;
 
 /// Queries every pod that has an address. Returns the nodes that did not answer in time.
-pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>, dialer: &Dialer) -> Vec<NodeId> {
-    let silent = join_all(members.iter_mut().map(async |(node, sight)| {
-        let answer = status(sight, dialer).await?.map_err(|error| error.to_string());
-        match answer.and_then(|status| own(status, &names::peer_address(cluster, node.0))) {
+pub async fn ask(
+    cluster: &KvCluster,
+    members: &mut BTreeMap<NodeId, MemberObservation>,
+    dialer: &Dialer,
+) -> Vec<NodeId> {
+    let silent = join_all(members.iter_mut().map(async |(node, observation)| {
+        let response = status(observation, dialer).await?.map_err(|error| error.to_string());
+        match response.and_then(|status| own(status, &names::peer_address(cluster, node.0))) {
             Ok(status) => {
-                sight.status = Some(status);
+                observation.status = Some(status);
                 None
             }
             Err(why) => {
                 tracing::debug!(%node, why, "no report");
-                let refused = sight.refused_handshake.as_ref();
-                sight.silence = Some(refused.map_or(why, |why| format!("the TLS handshake fails: {why}")));
+                let refused = observation.refused_handshake.as_ref();
+                observation.silence =
+                    Some(refused.map_or(why, |why| format!("the TLS handshake fails: {why}")));
                 Some(*node)
             }
         }
@@ -38,27 +43,30 @@ pub async fn ask(cluster: &KvCluster, members: &mut BTreeMap<NodeId, Sight>, dia
 }
 
 /// Queries a node, and finds out whether TLS is the reason if it turns the operator away. `None` if it cannot be queried.
-async fn status(sight: &mut Sight, dialer: &Dialer) -> Option<Result<NodeStatusResponse, AdminError>> {
-    if dialer.is_locked_out() && sight.runs() {
-        sight.refused_handshake = Some("the operator has no certificate".to_owned());
+async fn status(
+    observation: &mut MemberObservation,
+    dialer: &Dialer,
+) -> Option<Result<NodeStatusResponse, AdminError>> {
+    if dialer.is_locked_out() && observation.runs() {
+        observation.refused_handshake = Some("the operator has no certificate".to_owned());
     }
     let began = Instant::now();
-    let answer = sight.node.clone()?.status().await;
+    let response = observation.node.clone()?.status().await;
     // A node that is silent must not delay the pass any further.
-    if answer.is_ok() || began.elapsed() >= STATUS_PATIENCE {
-        return Some(answer);
+    if response.is_ok() || began.elapsed() >= STATUS_TIMEOUT {
+        return Some(response);
     }
-    let plain = sight.pod.as_deref().and_then(pod_ip).and_then(|ip| dialer.plain(ip));
+    let plain = observation.pod.as_deref().and_then(pod_ip).and_then(|ip| dialer.plain(ip));
     if let Some(plain) = plain
         && let Ok(status) = plain.clone().status().await
     {
-        sight.node = Some(plain);
+        observation.node = Some(plain);
         return Some(Ok(status));
     }
-    if sight.runs() {
-        sight.refused_handshake = sight.node.as_ref()?.refused_handshake().await;
+    if observation.runs() {
+        observation.refused_handshake = observation.node.as_ref()?.refused_handshake().await;
     }
-    Some(answer)
+    Some(response)
 }
 
 /// Returns the status if it comes from the member at `address`.
@@ -71,9 +79,9 @@ fn own(status: NodeStatusResponse, address: &str) -> Result<NodeStatusResponse, 
 }
 
 /// Converts the status of a node.
-pub fn answer(status: &NodeStatusResponse) -> Answer {
+pub fn response(status: &NodeStatusResponse) -> StatusResponse {
     let leads = status.state() == NodeState::Leader;
-    Answer { report: report(status), leads: leads.then(|| view(status)) }
+    StatusResponse { report: report(status), leads: leads.then(|| view(status)) }
 }
 
 /// Returns the share of the data that a node has copied, if it is copying any and knows their size.
@@ -99,7 +107,7 @@ fn report(status: &NodeStatusResponse) -> Report {
         fault: status.fault.clone(),
         below_reserve: status.free_bytes < status.reserve_bytes,
         ranges: ranges(status),
-        origin: status.origin.clone().map(|founded| origin(founded, status)),
+        origin: status.origin.clone().map(|reported| origin(reported, status)),
     }
 }
 

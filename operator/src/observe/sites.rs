@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use kube::api::{Api, ListParams};
 use operator_plan::{NodeId, Site};
 
-use super::Sight;
+use super::MemberObservation;
 use crate::clock;
 use crate::error::Error;
 use crate::kubernetes::Kube;
@@ -38,7 +38,7 @@ impl Zones {
     pub(super) async fn locate(
         &mut self,
         kube: &Kube,
-        members: &mut BTreeMap<NodeId, Sight>,
+        members: &mut BTreeMap<NodeId, MemberObservation>,
         needs_regions: bool,
     ) {
         let now = clock::now();
@@ -46,8 +46,9 @@ impl Zones {
             let is_missed = needs_regions && found.region.is_empty();
             now.saturating_sub(*at) < if is_missed { MISSED_FOR } else { BELIEVED_FOR }
         });
-        for sight in members.values_mut() {
-            let Some(host) = sight.pod.as_ref().and_then(|pod| pod.spec.as_ref()?.node_name.clone()) else {
+        for observation in members.values_mut() {
+            let Some(host) = observation.pod.as_ref().and_then(|pod| pod.spec.as_ref()?.node_name.clone())
+            else {
                 continue;
             };
             if !self.0.contains_key(&host) {
@@ -60,8 +61,8 @@ impl Zones {
                 }
             }
             let Some((found, _)) = self.0.get(&host) else { continue };
-            sight.machine_region = Some(found.region.clone());
-            sight.site = Some(Site { zone: found.zone.clone(), host });
+            observation.machine_region = Some(found.region.clone());
+            observation.site = Some(Site { zone: found.zone.clone(), host });
         }
     }
 }

@@ -15,7 +15,7 @@ use super::{Outcome, Security, Stored};
 use crate::error::Error;
 use crate::live::MANAGER;
 use crate::objects::{annotations, labels, metadata, names};
-use crate::observe::Sight;
+use crate::observe::MemberObservation;
 
 impl Security<'_> {
     /// Gives every member its current files. Returns whether all Secrets have them.
@@ -29,18 +29,18 @@ impl Security<'_> {
     ) -> bool {
         let server = custom.server.as_ref().and_then(|pair| keyring::about(&pair.certificate));
         let mut is_kept = true;
-        for (node, sight) in &self.seen.members {
+        for (node, observation) in &self.observations.members {
             let Some(found) = stored.members.get(node).map(Option::as_ref) else { continue };
-            let moved = match self.write_files(*node, sight, found, keyring, trust, custom).await {
+            let moved = match self.write_files(*node, observation, found, keyring, trust, custom).await {
                 // Only a pass later, so that the kubelet knows the new Secret by then.
-                Ok(false) => self.refresh(sight, found).await,
+                Ok(false) => self.refresh(observation, found).await,
                 written => {
                     is_kept &= written.is_ok();
                     written
                 }
             };
             outcome.is_moving |= outcome.note(moved) == Some(true);
-            let shown = sight.security().and_then(|security| security.server_certificate.as_ref());
+            let shown = observation.security().and_then(|security| security.server_certificate.as_ref());
             if server.as_ref().zip(shown).is_some_and(|((wanted, _), shown)| wanted.0 != shown.fingerprint) {
                 outcome
                     .findings
@@ -55,7 +55,7 @@ impl Security<'_> {
     async fn write_files(
         self,
         node: NodeId,
-        sight: &Sight,
+        observation: &MemberObservation,
         found: Option<&Secret>,
         keyring: &Keyring,
         trust: &Trust,
@@ -64,7 +64,7 @@ impl Security<'_> {
         let cluster = self.live.cluster;
         // The StatefulSet of an earlier cluster of this name gets no certificate of this one.
         let labels = labels::of_member(cluster, node.0);
-        let set = sight.set.as_ref().filter(|set| {
+        let set = observation.set.as_ref().filter(|set| {
             set.metadata.deletion_timestamp.is_none()
                 && set
                     .labels()
@@ -101,11 +101,12 @@ impl Security<'_> {
 
     /// Makes the kubelet update the folder now instead of within a minute or two, by changing the pod. Returns whether that
     /// was necessary.
-    async fn refresh(self, sight: &Sight, secret: Option<&Secret>) -> Result<bool, Error> {
-        let (Some(pod), Some(version)) = (&sight.pod, secret.and_then(ResourceExt::resource_version)) else {
+    async fn refresh(self, observation: &MemberObservation, secret: Option<&Secret>) -> Result<bool, Error> {
+        let (Some(pod), Some(version)) = (&observation.pod, secret.and_then(ResourceExt::resource_version))
+        else {
             return Ok(false);
         };
-        if !sight.runs() || pod.annotations().get(annotations::TLS_VERSION) == Some(&version) {
+        if !observation.runs() || pod.annotations().get(annotations::TLS_VERSION) == Some(&version) {
             return Ok(false);
         }
         let patch =

@@ -33,13 +33,13 @@ impl Grants {
         });
         // A new object never takes the room of an older one.
         objects.sort_by_cached_key(|one| (one.creation_timestamp(), one.name_any()));
-        let mut room = MOST_BYTES;
+        let mut budget = MOST_BYTES;
         let mut checked = |object: &KvAccess| {
             let grant = grant(object);
             access::check_grant(&grant).map_err(|error| error.to_string())?;
             // Its tag and its length take up to four bytes.
-            let left = room.checked_sub(grant.encoded_len() + 4);
-            room = left.ok_or("the grants of the cluster are too large: use fewer and shorter prefixes")?;
+            let left = budget.checked_sub(grant.encoded_len() + 4);
+            budget = left.ok_or("the grants of the cluster are too large: use fewer and shorter prefixes")?;
             Ok(grant)
         };
         let grants: Vec<_> = objects.iter().map(&mut checked).collect();

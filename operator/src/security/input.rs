@@ -15,7 +15,7 @@ use super::keyring::{self, Keyring};
 use super::stored::{Stored, kept_in_status};
 use crate::api::{self, KvCluster};
 use crate::objects::annotations;
-use crate::observe::{Seen, Sight};
+use crate::observe::{MemberObservation, Observations};
 
 /// Returns the authorities, without what members and clients know of them.
 pub(super) fn authorities(cluster: &KvCluster, keyring: &Keyring) -> Trust {
@@ -58,13 +58,14 @@ fn lifetimes(cluster: &KvCluster) -> Lifetimes {
     }
 }
 
-pub(super) fn holders(seen: &Seen, stored: &Stored) -> BTreeMap<NodeId, Holder> {
+pub(super) fn holders(observations: &Observations, stored: &Stored) -> BTreeMap<NodeId, Holder> {
     let holders = stored.members.iter().map(|(node, secret)| {
         let trusts = secret.iter().flat_map(|secret| keyring::trusted_in(secret).into_keys()).collect();
         // Nothing depends on a node that has not joined, and its pod may never start.
-        let is_outside =
-            seen.leader_status().is_some_and(|leader| leader.members.iter().all(|one| one.node != node.0));
-        let loaded = match seen.members.get(node).map_or(Loaded::Unknown, loaded) {
+        let is_outside = observations
+            .leader_status()
+            .is_some_and(|leader| leader.members.iter().all(|one| one.node != node.0));
+        let loaded = match observations.members.get(node).map_or(Loaded::Unknown, loaded) {
             Loaded::Unknown if is_outside => Loaded::Nothing,
             loaded => loaded,
         };
@@ -73,34 +74,39 @@ pub(super) fn holders(seen: &Seen, stored: &Stored) -> BTreeMap<NodeId, Holder> 
     holders.collect()
 }
 
-fn loaded(sight: &Sight) -> Loaded {
+fn loaded(observation: &MemberObservation) -> Loaded {
     let id = |certificate: &pb::Certificate| Fingerprint(certificate.fingerprint.clone());
-    match sight.security() {
+    match observation.security() {
         Some(pb::SecurityStatus { member_certificate: Some(own), authorities, .. }) => {
             Loaded::Files { trusts: authorities.iter().map(id).collect(), certificate: id(own) }
         }
-        _ if sight.status.is_some() => Loaded::Nothing,
+        _ if observation.status.is_some() => Loaded::Nothing,
         _ => Loaded::Unknown,
     }
 }
 
 pub(super) fn situation(
     cluster: &KvCluster,
-    seen: &Seen,
+    observations: &Observations,
     policy: Option<&pb::GetPolicyResponse>,
 ) -> Situation {
     let bootstrapped = cluster.status.as_ref().is_some_and(|status| status.bootstrapped);
-    let members = seen.members.iter().filter(|(_, sight)| sight.set.is_some());
-    let reported = |sight: &Sight| sight.status.as_ref().map(|_| in_effect(sight.security()));
+    let members = observations.members.iter().filter(|(_, observation)| observation.set.is_some());
+    let reported = |observation: &MemberObservation| {
+        observation.status.as_ref().map(|_| in_effect(observation.security()))
+    };
     Situation {
         wanted: if cluster.spec.paused && bootstrapped { Modes::default() } else { wanted(cluster) },
         bootstrapped,
         paused: cluster.spec.paused,
-        kept: seen.stored.as_ref().map_or_else(|_| kept_in_status(cluster), |stored| stored.keyring.kept),
+        kept: observations
+            .stored
+            .as_ref()
+            .map_or_else(|_| kept_in_status(cluster), |stored| stored.keyring.kept),
         leader: policy.map(|found| {
             (found.policy.as_ref().map(modes).unwrap_or_default(), in_effect(found.status.as_ref()))
         }),
-        members: members.map(|(node, sight)| (*node, reported(sight))).collect(),
+        members: members.map(|(node, observation)| (*node, reported(observation))).collect(),
     }
 }
 

@@ -10,29 +10,29 @@ use crate::kubernetes::Kube;
 use crate::live::Live;
 use crate::objects::names;
 
-/// How long an answer counts. With the pause between passes, the keys are fetched at least once a minute.
+/// How long a response counts. With the pause between passes, the keys are fetched at least once a minute.
 const FRESH: Duration = Duration::from_secs(45);
 /// Keys may take this much of a policy.
 pub(super) const MOST_BYTES: usize = 64 << 10;
 
-/// The last answer about the issuer, and its time.
+/// The last response about the issuer, and its time.
 #[derive(Clone, Debug, Default)]
 pub struct Issuer(Option<(Result<TokenIssuer, String>, Duration)>);
 
 impl Issuer {
     /// Returns the issuer, or why it is unknown.
     pub(super) async fn get(&mut self, live: Live<'_>) -> Result<TokenIssuer, String> {
-        if let Some((answer, at)) = &self.0
+        if let Some((response, at)) = &self.0
             && clock::now() < *at + FRESH
         {
-            return answer.clone();
+            return response.clone();
         }
-        let answer = fetch(live).await;
-        if let Err(why) = &answer {
+        let response = fetch(live).await;
+        if let Err(why) = &response {
             tracing::warn!(why, "cannot get the keys for tokens; the cluster keeps those that it has");
         }
-        self.0 = Some((answer.clone(), clock::now()));
-        answer
+        self.0 = Some((response.clone(), clock::now()));
+        response
     }
 }
 

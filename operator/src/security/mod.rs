@@ -44,7 +44,7 @@ use crate::api::SecurityStatus;
 use crate::error::Error;
 use crate::events::Events;
 use crate::live::Live;
-use crate::observe::Seen;
+use crate::observe::Observations;
 
 /// Maintains the certificates and the policy of a cluster.
 #[derive(Clone, Copy)]
@@ -52,7 +52,7 @@ pub struct Security<'a> {
     /// The cluster and its objects.
     pub live: Live<'a>,
     /// What was observed of its members.
-    pub seen: &'a Seen,
+    pub observations: &'a Observations,
     /// The publisher of events.
     pub events: &'a Events,
 }
@@ -102,7 +102,7 @@ impl Security<'_> {
             return outcome;
         }
         let policy = self.read_policy().await;
-        let situation = input::situation(cluster, self.seen, policy.as_ref().ok());
+        let situation = input::situation(cluster, self.observations, policy.as_ref().ok());
         outcome.findings.in_effect = situation.weakest();
         let is_kept = self.certify(&situation, &mut outcome).await;
         let mut waiting = match policy {
@@ -123,7 +123,7 @@ impl Security<'_> {
 
     /// Maintains all Secrets. Returns whether they have what [`Situation::keep`] returns.
     async fn certify(self, situation: &Situation, outcome: &mut Outcome) -> bool {
-        let stored = match &self.seen.stored {
+        let stored = match &self.observations.stored {
             Ok(stored) if stored.members.is_empty() => return true,
             // The cluster got its id since, so the Secrets may be those of an earlier one.
             Ok(stored) if stored.cluster_id.as_ref() != stored::cluster_id(self.live.cluster) => {

@@ -16,14 +16,14 @@ use crate::live::described;
 
 impl Security<'_> {
     fn leader(self) -> Option<Node> {
-        self.seen.members.get(&self.seen.leader_at()?)?.node.clone()
+        self.observations.members.get(&self.observations.leader_at()?)?.node.clone()
     }
 
     /// Returns the leader's policy, or else what the cluster has to wait for, unless that is reported elsewhere.
     pub(super) async fn read_policy(self) -> Result<pb::GetPolicyResponse, Option<String>> {
         let spec = &self.live.cluster.spec;
         let leader = self.leader().ok_or(None)?;
-        if self.seen.leader_status().is_none_or(|status| status.security.is_none()) {
+        if self.observations.leader_status().is_none_or(|status| status.security.is_none()) {
             let why = "this version of kv-node has neither TLS nor access control: upgrade spec.image";
             return Err((spec.asks_for_tls() || spec.refines_access()).then(|| why.to_owned()));
         }
@@ -44,7 +44,7 @@ impl Security<'_> {
         let (mut stored, status) = (found.policy.unwrap_or_default(), found.status.unwrap_or_default());
         let (mut wanted, mut waiting) = (stored.clone(), Vec::new());
         let (grants, issuer) = (Grants::list(self.live).await, issuer.get(self.live).await);
-        let version = self.seen.leader_status().map_or(0, |status| status.cluster_version);
+        let version = self.observations.leader_status().map_or(0, |status| status.cluster_version);
         if !spec.paused {
             wanted.audit = spec.audit;
             wanted.grants = grants.as_ref().map_or(wanted.grants, |grants| grants.valid(version));

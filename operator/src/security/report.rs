@@ -18,7 +18,7 @@ pub(super) fn add(
     custom: &Custom,
     outcome: &mut Outcome,
 ) {
-    let Security { live, seen, .. } = security;
+    let Security { live, observations, .. } = security;
     if trust.has_lost_key()
         && let Some(lost) = trust.former.first()
     {
@@ -33,7 +33,9 @@ pub(super) fn add(
         outcome.stall(Trouble::AuthorityLost, why);
     }
     let trouble = &mut outcome.findings.trouble;
-    let reports = || seen.members.iter().filter_map(|(node, sight)| Some((node, sight.security()?)));
+    let reports = || {
+        observations.members.iter().filter_map(|(node, observation)| Some((node, observation.security()?)))
+    };
     for (node, report) in reports() {
         if !report.certificate_problem.is_empty() {
             let why = format!("member {node} keeps its earlier certificates: {}", report.certificate_problem);

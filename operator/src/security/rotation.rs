@@ -28,7 +28,7 @@ impl Security<'_> {
         let trust = |keyring: &Keyring| Trust {
             source: source.clone(),
             published: keyring::split(published).into_keys().collect(),
-            holders: input::holders(self.seen, stored),
+            holders: input::holders(self.observations, stored),
             ..input::authorities(cluster, keyring)
         };
         let mut keyring = Keyring { kept, ..stored.keyring.clone() };

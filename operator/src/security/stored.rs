@@ -15,7 +15,7 @@ use crate::api::KvCluster;
 use crate::error::Error;
 use crate::kubernetes::Kube;
 use crate::objects::{labels, names};
-use crate::observe::Sight;
+use crate::observe::MemberObservation;
 
 /// The Secrets of a cluster.
 #[derive(Clone, Default)]
@@ -45,11 +45,14 @@ impl Stored {
     pub async fn read(
         kube: &Kube,
         cluster: &KvCluster,
-        sights: &BTreeMap<NodeId, Sight>,
+        member_observations: &BTreeMap<NodeId, MemberObservation>,
     ) -> Result<Self, Error> {
         let namespace = cluster.namespace().unwrap_or_default();
-        let nodes: Vec<NodeId> =
-            sights.iter().filter(|(_, sight)| sight.has_tls_folder()).map(|(node, _)| *node).collect();
+        let nodes: Vec<NodeId> = member_observations
+            .iter()
+            .filter(|(_, observation)| observation.has_tls_folder())
+            .map(|(node, _)| *node)
+            .collect();
         if nodes.is_empty() {
             return Ok(Self::default());
         }

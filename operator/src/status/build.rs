@@ -5,10 +5,10 @@ use kube::Resource;
 use operator_plan::{Kind, Plan, Recorded, Truth};
 
 use super::recorded::record;
-use super::{conditions, founding, members, ranges};
+use super::{conditions, members, ranges, recovery};
 use crate::api::{KvCluster, KvClusterStatus, Phase, SecurityStatus};
 use crate::objects::labels;
-use crate::observe::Seen;
+use crate::observe::Observations;
 
 /// The input of a status.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,7 @@ pub struct Source<'a> {
     /// The KvCluster as it was read.
     pub cluster: &'a KvCluster,
     /// What was observed of its members.
-    pub seen: &'a Seen,
+    pub observations: &'a Observations,
     /// The current plan.
     pub plan: &'a Plan,
     /// What later passes need to know.
@@ -28,7 +28,7 @@ pub struct Source<'a> {
 /// Returns the new status. Fields that need a leader stay unchanged while there is none.
 #[must_use]
 pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
-    let Source { cluster, seen, plan, recorded, security } = source;
+    let Source { cluster, observations, plan, recorded, security } = source;
     let mut status = cluster.status.clone().unwrap_or_default();
     let generation = cluster.metadata.generation.unwrap_or_default();
     status.observed_generation = Some(generation);
@@ -37,20 +37,20 @@ pub fn build(source: Source<'_>, now: Timestamp) -> KvClusterStatus {
     status.conditions =
         conditions::merged(&status.conditions, &plan.conditions, generation, available_at, now);
     status.phase = Some(phase(cluster, plan, &status));
-    status.leader = seen.leader().map(|node| node.0);
-    if let Some(leader) = seen.leader_status() {
+    status.leader = observations.leader().map(|node| node.0);
+    if let Some(leader) = observations.leader_status() {
         status.cluster_version = Some(leader.cluster_version.to_string());
         status.replicas = Some(count(leader.members.len()));
         status.voters = Some(count(members::voters(leader)));
     }
-    let placement = seen.leader_status().and_then(|leader| leader.placement.as_ref());
+    let placement = observations.leader_status().and_then(|leader| leader.placement.as_ref());
     status.ranges = ranges::figures(plan.ranges, placement, status.ranges.as_ref());
     status.fault_tolerance =
-        seen.leader_status().and_then(|leader| leader.tolerance.as_ref()).map(Into::into);
-    status.members = members::table(cluster, seen, plan, &status.members);
+        observations.leader_status().and_then(|leader| leader.tolerance.as_ref()).map(Into::into);
+    status.members = members::table(cluster, observations, plan, &status.members);
     status.security = security.cloned().or(status.security);
     record(&mut status, recorded);
-    founding::record(&mut status, &recorded.founding, plan.offer.as_ref());
+    recovery::record(&mut status, &recorded.recovery, plan.offer.as_ref());
     status
 }
 

@@ -7,7 +7,7 @@ use proto::admin::v1::{Member, MemberRole, NodeStatusResponse};
 
 use crate::api::{self, KvCluster, MemberStatus};
 use crate::objects::names;
-use crate::observe::{Seen, Sight, is_ready};
+use crate::observe::{MemberObservation, Observations, is_ready};
 
 /// Returns the number of voters according to the leader.
 pub(super) fn voters(leader: &NodeStatusResponse) -> usize {
@@ -17,21 +17,31 @@ pub(super) fn voters(leader: &NodeStatusResponse) -> usize {
 /// Returns the status of all members, including nodes with a StatefulSet that are being added or removed.
 pub(super) fn table(
     cluster: &KvCluster,
-    seen: &Seen,
+    observations: &Observations,
     plan: &Plan,
     before: &[MemberStatus],
 ) -> Vec<MemberStatus> {
-    let leader = seen.leader_status();
+    let leader = observations.leader_status();
     let listed = leader.map(|leader| leader.members.as_slice()).unwrap_or_default();
-    let present = seen.members.iter().filter(|(_, sight)| sight.set.is_some()).map(|(node, _)| node.0);
+    let present = observations
+        .members
+        .iter()
+        .filter(|(_, observation)| observation.set.is_some())
+        .map(|(node, _)| node.0);
     let nodes: BTreeSet<u64> = listed.iter().map(|member| member.node).chain(present).collect();
-    let none = Sight::default();
+    let none = MemberObservation::default();
     let row = |node: u64| {
-        let sight = seen.members.get(&NodeId(node)).unwrap_or(&none);
+        let observation = observations.members.get(&NodeId(node)).unwrap_or(&none);
         let member = listed.iter().find(|member| member.node == node);
         let old = before.iter().find(|old| old.node == node);
-        let row =
-            row(cluster, node, member, sight, old, (leader.is_some(), seen.leader() == Some(NodeId(node))));
+        let row = row(
+            cluster,
+            node,
+            member,
+            observation,
+            old,
+            (leader.is_some(), observations.leader() == Some(NodeId(node))),
+        );
         MemberStatus { region: plan.regions.get(&NodeId(node)).cloned(), ..with_share(row, leader) }
     };
     nodes.into_iter().map(row).collect()
@@ -41,12 +51,12 @@ fn row(
     cluster: &KvCluster,
     node: u64,
     member: Option<&Member>,
-    sight: &Sight,
+    observation: &MemberObservation,
     old: Option<&MemberStatus>,
     (is_led, leads): (bool, bool),
 ) -> MemberStatus {
     let progress = member.and_then(|member| member.progress);
-    let status = sight.status.as_ref();
+    let status = observation.status.as_ref();
     let disk = status.map(|status| status.disk_id.clone()).filter(|disk| !disk.is_empty());
     // Without a leader, keep the previous roles.
     let role = if is_led { member.map(role) } else { old.and_then(|old| old.role) };
@@ -55,21 +65,21 @@ fn row(
         node,
         role,
         leader: leads,
-        ready: sight.pod.as_ref().is_some_and(|pod| is_ready(pod))
-            && !is_being_deleted(sight)
-            && !lacks_ranges(sight),
+        ready: observation.pod.as_ref().is_some_and(|pod| is_ready(pod))
+            && !is_being_deleted(observation)
+            && !lacks_ranges(observation),
         // The exact value changes all the time, so only report it while the member is catching up.
         lag: progress.map(|progress| if progress.caught_up { 0 } else { progress.lag_entries }),
         disk: disk.or_else(|| member.map(|member| member.disk_id.clone())).or_else(|| old?.disk.clone()),
         free_bytes: free.map(|free| steady(free, old.and_then(|old| old.free_bytes))),
         version: status.map(|status| status.version.clone()).or_else(|| old?.version.clone()),
-        pod: sight.pod.as_ref().map(|_| names::pod(cluster, node)),
+        pod: observation.pod.as_ref().map(|_| names::pod(cluster, node)),
         replicas: old.and_then(|old| old.replicas),
         bytes: old.and_then(|old| old.bytes),
         draining: old.is_some_and(|old| old.draining),
         needed: false,
         region: None,
-        zone: match &sight.site {
+        zone: match &observation.site {
             Some(site) => Some(site.zone.clone()).filter(|zone| !zone.is_empty()),
             None => old.and_then(|old| old.zone.clone()),
         },
@@ -94,15 +104,15 @@ fn with_share(mut row: MemberStatus, leader: Option<&NodeStatusResponse>) -> Mem
 
 /// Whether the pod or the volume of a member is being deleted. The pod may still be ready, but the guard of volume claims
 /// must no longer count on this member.
-fn is_being_deleted(sight: &Sight) -> bool {
-    let pod = sight.pod.as_ref().and_then(|pod| pod.metadata.deletion_timestamp.as_ref());
-    let claim = sight.claim.as_ref().and_then(|claim| claim.metadata.deletion_timestamp.as_ref());
+fn is_being_deleted(observation: &MemberObservation) -> bool {
+    let pod = observation.pod.as_ref().and_then(|pod| pod.metadata.deletion_timestamp.as_ref());
+    let claim = observation.claim.as_ref().and_then(|claim| claim.metadata.deletion_timestamp.as_ref());
     pod.or(claim).is_some()
 }
 
 /// Whether the node reports ranges that have not caught up. The readiness of its pod follows only later.
-fn lacks_ranges(sight: &Sight) -> bool {
-    let ranges = sight.status.as_ref().and_then(|status| status.ranges);
+fn lacks_ranges(observation: &MemberObservation) -> bool {
+    let ranges = observation.status.as_ref().and_then(|status| status.ranges);
     ranges.is_some_and(|ranges| ranges.split && ranges.behind > 0)
 }
 

@@ -2,11 +2,11 @@
 
 mod build;
 mod conditions;
-mod founding;
 mod members;
 mod news;
 mod ranges;
 mod recorded;
+mod recovery;
 mod write;
 
 pub use build::{Source, build};

@@ -19,7 +19,7 @@ pub fn recorded(cluster: &KvCluster) -> Recorded {
         available_at: available.and_then(|available| available.observed_generation),
         voters: configuration.voters.into_iter().map(NodeId).collect(),
         configuration_at: Position { index: configuration.index, term: configuration.term },
-        founding: super::founding::recorded(status),
+        recovery: super::recovery::recorded(status),
     }
 }
 

@@ -50,8 +50,9 @@ pub async fn write(
 /// fields.
 fn old_resource(error: &Error) -> Option<Error> {
     let Error::Api { source, .. } = error else { return None };
-    let kube::Error::Api(answer) = source.as_ref() else { return None };
-    let fields = answer.message.lines().filter_map(|line| line.strip_suffix(UNDECLARED)?.rsplit(' ').next());
+    let kube::Error::Api(response) = source.as_ref() else { return None };
+    let fields =
+        response.message.lines().filter_map(|line| line.strip_suffix(UNDECLARED)?.rsplit(' ').next());
     let missing = fields.collect::<Vec<_>>().join(", ");
     (!missing.is_empty()).then_some(Error::OldCustomResource { missing })
 }
@@ -94,14 +95,14 @@ mod tests {
 
     #[test]
     fn every_field_is_named_that_the_custom_resource_lacks() {
-        let lacks = |answer: &str| {
-            let status = Status::failure(answer, "").with_code(500).boxed();
+        let lacks = |response: &str| {
+            let status = Status::failure(response, "").with_code(500).boxed();
             old_resource(&Error::api("apply status", kube::Error::Api(status)))
         };
-        let answer = "failed to create typed patch object (shop/kv; kvcluster.dev/v1alpha1, Kind=KvCluster): \
+        let response = "failed to create typed patch object (shop/kv; kvcluster.dev/v1alpha1, Kind=KvCluster): \
                       errors:\n  .status.first: field not declared in schema\n  \
                       .status.phase: field not declared in schema";
-        let Some(Error::OldCustomResource { missing }) = lacks(answer) else { panic!("{answer}") };
+        let Some(Error::OldCustomResource { missing }) = lacks(response) else { panic!("{response}") };
         assert_eq!(missing, ".status.first, .status.phase");
         assert!(lacks("etcdserver: request timed out").is_none());
     }

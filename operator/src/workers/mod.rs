@@ -1,4 +1,4 @@
-//! The pods that run kvctl for backups, restores and recoveries. Only they get the credentials of a place.
+//! The pods that run kvctl for backups, restores and recoveries. Only they get the credentials of a destination.
 //!
 //! ```text
 //!   pod      what such a pod looks like, and the objects that run it

@@ -46,7 +46,7 @@ pub struct Summary {
     pub verified: Option<Time>,
     /// Whether this run could not continue the one before.
     pub gap: bool,
-    /// Why old layers could not be deleted after a backup.
+    /// Why a run could not delete old backups.
     pub prune_error: Option<String>,
     /// Why a restore has failed.
     error: Option<String>,

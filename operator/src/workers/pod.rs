@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use kube::api::ObjectMeta;
 use tls::certificates::files;
 
-use crate::api::{KvCluster, Place};
+use crate::api::{Destination, KvCluster};
 use crate::objects::{Platform, container, labels, pod};
 
 /// The name of the container. Webhooks may add others.
@@ -40,8 +40,8 @@ pub struct Worker<'a> {
     pub arguments: Vec<String>,
     /// Variables with their values. Unlike a flag, a variable does not stop the kvctl of an older image.
     pub variables: &'a [(&'a str, &'a str)],
-    /// The place that it uses.
-    pub place: Option<&'a Place>,
+    /// The destination that it uses.
+    pub place: Option<&'a Destination>,
     /// The Secret with its certificate, for a cluster that uses TLS. `None` if it does not talk to the cluster.
     pub certificate: Option<String>,
 }

@@ -35,7 +35,7 @@ const PLAN_SECONDS: i32 = 600;
 
 /// A Job of a cluster, and how far it is.
 #[derive(Clone, Debug)]
-pub struct SeenJob {
+pub struct ObservedJob {
     job: Job,
     outcome: Outcome,
 }
@@ -123,7 +123,7 @@ pub fn job(cluster: &KvCluster, task: &Task, platform: Platform) -> Job {
 ///
 /// # Errors
 /// Fails if the API server refuses or cannot be reached.
-pub async fn look(live: Live<'_>) -> Result<Vec<SeenJob>, Error> {
+pub async fn look(live: Live<'_>) -> Result<Vec<ObservedJob>, Error> {
     let mut seen = Vec::new();
     for job in live.list::<Job>(&labels::selector_text(live.cluster)).await? {
         if owns(live.cluster, &job) && job.metadata.deletion_timestamp.is_none() {
@@ -134,13 +134,13 @@ pub async fn look(live: Live<'_>) -> Result<Vec<SeenJob>, Error> {
                     .await
                     .map_or(Outcome::Running, |why| Outcome::Failed { why, refused: false }),
             };
-            seen.push(SeenJob { job, outcome });
+            seen.push(ObservedJob { job, outcome });
         }
     }
     Ok(seen)
 }
 
-impl SeenJob {
+impl ObservedJob {
     /// Gives the Job a certificate for as long as it runs.
     ///
     /// # Errors

@@ -36,7 +36,7 @@ impl FakeApi {
     pub async fn serve(&self) -> Client {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let routes = Router::new().fallback(answer).with_state(self.clone());
+        let routes = Router::new().fallback(response).with_state(self.clone());
         tokio::spawn(async move { axum::serve(listener, routes).await });
         Client::try_from(Config::new(format!("http://{address}").parse().unwrap())).unwrap()
     }
@@ -151,13 +151,13 @@ impl Held {
         if preconditions.any(|(name, wanted)| object["metadata"][name] != *wanted) {
             return refused(409, "Conflict", "the uid or resource version has changed");
         }
-        let answer = accepted(object);
+        let response = accepted(object);
         self.objects.remove(path);
-        answer
+        response
     }
 }
 
-async fn answer(State(api): State<FakeApi>, method: Method, uri: Uri, body: Bytes) -> Response {
+async fn response(State(api): State<FakeApi>, method: Method, uri: Uri, body: Bytes) -> Response {
     let mut held = api.held();
     let path = uri.path().trim_end_matches("/status");
     if method != Method::GET {

@@ -153,7 +153,7 @@ async fn times_from_a_clock_that_is_ahead_are_not_kept() {
     assert!(message.starts_with("s-changes fails: it has ended in the future"), "{message}");
     assert_eq!(times(&status), expected(5));
 
-    // The clock of the operator was ahead as well, and the place keeps such times too.
+    // The clock of the operator was ahead as well, and the destination keeps such times too.
     edit(&world, SCHEDULE, |schedule| {
         for name in ["readAt", "newest", "verified", "lastGap"] {
             schedule["status"][name] = json!(FUTURE);
@@ -180,7 +180,7 @@ async fn only_a_later_run_lowers_the_newest_time() {
     world.api.put(&format!("{PODS}/trial"), &trial);
     assert_eq!(pass(&world, &context).await["newest"], time(29));
 
-    // Somebody has deleted layers.
+    // Somebody has deleted backups.
     world.api.put(&format!("{PODS}/later"), &ended("changes", 32, 0, &summary(&[(1, 9)])));
     assert_eq!(pass(&world, &context).await["newest"], time(9));
 }
@@ -270,7 +270,7 @@ impl Probing {
 }
 
 #[tokio::test]
-async fn a_new_cluster_waits_for_a_look_into_its_place() {
+async fn a_new_cluster_waits_for_a_look_into_its_destination() {
     let probing = Probing::new().await;
     let pod = probing.world.api.get(Probing::JOB).unwrap()["spec"]["template"]["spec"].take();
     assert_eq!(pod["volumes"].as_array().unwrap().len(), 1, "there is no certificate yet");
@@ -287,7 +287,7 @@ async fn a_new_cluster_waits_for_a_look_into_its_place() {
 }
 
 #[test]
-fn a_chosen_state_must_exist_and_a_shared_place_gives_a_cluster_only_its_own() {
+fn a_chosen_state_must_exist_and_a_shared_destination_gives_a_cluster_only_its_own() {
     let spec = |mut from: Value| {
         (from["place"], from["ifExists"]) = (json!({ "url": URL }), json!(true));
         cluster(json!({ "restoreFrom": from }))

@@ -27,8 +27,8 @@ use operator::controller;
 use operator::error::Error;
 use operator::live::Live;
 use operator::memory::Memory;
-use operator::objects::{annotations, labels, template_hash};
-use operator::observe::Seen;
+use operator::objects::{annotations, labels};
+use operator::observe::Observations;
 use operator_plan::{Action, Change, NodeId, Observed, Uid, plan};
 use proto::admin::v1::NodeStatusResponse;
 use serde_json::{Value, json};
@@ -514,7 +514,7 @@ async fn a_leader_at_the_earlier_address_of_another_member_is_named_in_the_statu
 /// Restarts member 2, like a pass whose plan is based on `observed`.
 async fn restart_second(act: Act<'_>, observed: &Observed) -> Result<(), Error> {
     let delete = Action::DeletePod { node: NodeId(2), uid: Uid("pod-2".to_owned()) };
-    act.confirm(observed, &observed.doubts(&delete)).await?;
+    act.confirm(observed, &observed.preconditions(&delete)).await?;
     act.perform(&delete).await
 }
 
@@ -528,10 +528,10 @@ async fn a_voter_is_restarted_only_if_the_others_are_as_the_plan_saw_them() {
     member(&world.api, &cluster, 2, &follower(2).await);
 
     let kube = world.kube();
-    let seen = Seen::look(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
-    assert_eq!(seen.leader(), Some(NodeId(1)));
-    let act = Act { live: Live { kube: &kube, cluster: &cluster }, seen: &seen };
-    let observed = seen.observed(&cluster);
+    let observations = Observations::gather(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
+    assert_eq!(observations.leader(), Some(NodeId(1)));
+    let act = Act { live: Live { kube: &kube, cluster: &cluster }, observations: &observations };
+    let observed = observations.observed(&cluster);
     let healthy = first.status();
 
     first.change(|status| status.members[2].progress.as_mut().unwrap().answers = false);
@@ -560,9 +560,9 @@ async fn no_pod_is_deleted_after_that_of_another_member_though_its_leader_still_
     member(&world.api, &cluster, 3, &follower(3).await);
 
     let kube = world.kube();
-    let seen = Seen::look(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
-    let act = Act { live: Live { kube: &kube, cluster: &cluster }, seen: &seen };
-    let observed = seen.observed(&cluster);
+    let observations = Observations::gather(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
+    let act = Act { live: Live { kube: &kube, cluster: &cluster }, observations: &observations };
+    let observed = observations.observed(&cluster);
 
     let (own, other) = (format!("{PODS}/kv-m2-0"), format!("{PODS}/kv-m3-0"));
     let there = world.api.get(&other).unwrap();
@@ -607,8 +607,8 @@ async fn an_unused_claim_is_either_used_or_discarded() {
     unused.annotations_mut().insert(annotations::UNUSED.into(), labels::TRUE.into());
     world.api.put(&path, &unused);
     let kube = world.kube();
-    let seen = Seen::look(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
-    let act = Act { live: Live { kube: &kube, cluster: &cluster }, seen: &seen };
+    let observations = Observations::gather(&kube, &world.caches(), &cluster, &mut Memory::default()).await;
+    let act = Act { live: Live { kube: &kube, cluster: &cluster }, observations: &observations };
     let (node, uid) = (NodeId(1), Uid("claim-1".to_owned()));
     let delete = Action::DeleteClaim { node, uid: uid.clone(), unused: true };
     let remove = Action::MarkRemoved { node, uid: uid.clone(), unused: true };
@@ -649,8 +649,9 @@ async fn with_a_silent_member(third: &FakeNode) -> (World, KvCluster) {
 }
 
 async fn removes_the_third(world: &World, cluster: &KvCluster) -> bool {
-    let seen = Seen::look(&world.kube(), &world.caches(), cluster, &mut Memory::default()).await;
-    let action = plan(&seen.observed(cluster)).action;
+    let observations =
+        Observations::gather(&world.kube(), &world.caches(), cluster, &mut Memory::default()).await;
+    let action = plan(&observations.observed(cluster)).action;
     let removal = [Change::Remove(NodeId(3))];
     matches!(action, Some(Action::ChangeMembers { changes, .. }) if changes == removal)
 }

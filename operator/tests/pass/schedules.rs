@@ -216,7 +216,7 @@ async fn new_credentials_are_tried_at_once() {
 }
 
 #[tokio::test]
-async fn only_a_place_that_says_so_begins_without_a_key() {
+async fn only_a_destination_that_says_so_begins_without_a_key() {
     let (world, context) = backed_up(json!({ "bases": "@weekly" })).await;
     let is_allowed = || job_spec(&world, "base").to_string().contains("KVCTL_UNENCRYPTED");
     assert!(!is_allowed());
@@ -228,7 +228,7 @@ async fn only_a_place_that_says_so_begins_without_a_key() {
 }
 
 #[tokio::test]
-async fn schedules_that_share_a_place_keep_what_either_of_them_needs() {
+async fn schedules_that_share_a_destination_keep_what_either_of_them_needs() {
     let (world, context) = backed_up(json!({ "bases": "@daily", "keepFor": "48h" })).await;
     let other = SCHEDULE.replace("schedules/s", "schedules/long");
     put(&world, &other, json!({ "bases": "@monthly", "keepFor": "365d" }));

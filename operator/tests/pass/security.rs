@@ -7,7 +7,7 @@ use kube::core::DeserializeGuard;
 use operator::memory::Memory;
 use operator::metrics::ClusterKey;
 use operator::objects::annotations;
-use operator::observe::Seen;
+use operator::observe::Observations;
 use operator::pass::Pass;
 use operator::security::cleanup;
 use proto::admin::v1 as pb;
@@ -255,8 +255,8 @@ async fn a_member_may_be_cut_off_although_it_answers_and_its_secret_is_valid() {
     let is_cut_off = async |has_looked| {
         let (cluster, mut memory) = (cluster(json!({})), Memory::default());
         memory.has_looked = has_looked;
-        let seen = Seen::look(&world.kube(), &world.caches(), &cluster, &mut memory).await;
-        seen.observed(&cluster).remembered.cut_off_millis.values().any(|since| *since < 60_000)
+        let observations = Observations::gather(&world.kube(), &world.caches(), &cluster, &mut memory).await;
+        observations.observed(&cluster).remembered.cut_off_millis.values().any(|since| *since < 60_000)
     };
     assert!(!is_cut_off(true).await);
     assert!(is_cut_off(false).await, "an earlier operator has just made its certificate");

@@ -40,9 +40,9 @@ const ZERO: Bytes = Bytes::from_static(&[0]);
 struct Etcd<'a> {
     endpoints: &'a [String],
     channels: Vec<Channel>,
-    /// Selects the endpoint. It advances when a call gets no answer.
+    /// Selects the endpoint. It advances when a call gets no response.
     turn: Cell<usize>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl Etcd<'_> {
@@ -50,7 +50,7 @@ impl Etcd<'_> {
         &self,
         call: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Failure> {
-        while_unavailable(self.patience, async || {
+        while_unavailable(self.timeout, async || {
             let at = self.turn.get() % self.channels.len();
             call(self.channels[at].clone()).await.map(Response::into_inner).map_err(|status| {
                 self.turn.set(at + 1);
@@ -132,11 +132,11 @@ pub async fn export(connection: &Connection, format: Format, folder: &Path) -> R
     let (dialer, endpoints) = (connection.etcd_dialer()?, &connection.endpoints[..]);
     let channels = |dialer: &Dialer| endpoints.iter().map(|of| dialer.channel(of)).collect::<Result<_, _>>();
     let mut etcd =
-        Etcd { endpoints, channels: channels(&dialer)?, turn: Cell::new(0), patience: dialer.timeout };
+        Etcd { endpoints, channels: channels(&dialer)?, turn: Cell::new(0), timeout: dialer.timeout };
     // Fails early if there is no etcd, because later calls wait for long.
     let first = etcd.range(RangeRequest { key: ZERO, ..RangeRequest::default() }).await?;
     let header = first.and_then(|first| first.header).unwrap_or_default();
-    etcd.patience = connection.timeout.max(DEADLINE);
+    etcd.timeout = connection.timeout.max(DEADLINE);
     etcd.channels = channels(&dialer.with_timeout(connection.timeout.max(DEADLINE / 5)))?;
 
     let (mut writer, mut leases, mut keys) = (Writer::create(folder)?, BTreeMap::new(), 0);

@@ -10,9 +10,9 @@ use proto::admin::v1::import_etcd_request::{Begin, Empty, Step};
 use proto::backup::v1::{Row, Rows};
 use recovery::etcd::Item;
 
-use crate::backup::etcd::Keyspace;
 use crate::bytes::quoted;
 use crate::connection::Connection;
+use crate::etcd_keyspace::Keyspace;
 use crate::failure::Failure;
 use crate::output::{Format, Object, print, progress};
 use crate::transfer::DEADLINE;
@@ -126,10 +126,10 @@ pub async fn import(
     let (begin, dialer) = (survey(folder, &manifest)?, connection.admin_dialer()?);
     // Fails early if the cluster cannot be reached, because later calls wait for long.
     leader(endpoints, &dialer).await?;
-    let patient = dialer.with_timeout(connection.timeout.max(DEADLINE));
+    let slow_dialer = dialer.with_timeout(connection.timeout.max(DEADLINE));
     let mut import = Import { keyspace: Keyspace::at(endpoints, &dialer), leader: None, id: manifest.id() };
     import.take(Step::Begin(begin)).await?;
-    import.keyspace = Keyspace::at(endpoints, &patient);
+    import.keyspace = Keyspace::at(endpoints, &slow_dialer);
     let revision = import.fill(folder, &manifest).await.map_err(|failure| {
         Failure::Unknown(format!(
             "{failure}\nThe etcd keyspace serves nothing until the import is complete: repeat the command, or give \

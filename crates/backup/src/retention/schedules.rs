@@ -1,4 +1,5 @@
-//! The schedules that write to one place share their layers. So each records its retention there, and the longest counts.
+//! The schedules that write to one destination share their backups. So each records its retention there, and the
+//! longest counts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +20,7 @@ fn newest(records: &[Record]) -> BTreeMap<&str, &Schedule> {
     newest
 }
 
-/// Returns for how many milliseconds a schedule needs layers.
+/// Returns for how many milliseconds a schedule needs backups.
 pub(super) fn kept_millis(schedule: &Schedule) -> u64 {
     schedule.keep_for_millis.unwrap_or(u64::MAX)
 }

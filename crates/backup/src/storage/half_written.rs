@@ -17,7 +17,7 @@ impl Storage {
             return Ok(());
         };
         let before = UNIX_EPOCH + Duration::from_millis(before.0);
-        let deleted = tokio::task::spawn_blocking(move || delete_in_layers(&cluster, before)).await;
+        let deleted = tokio::task::spawn_blocking(move || delete_in_backups(&cluster, before)).await;
         deleted.unwrap_or_else(|stopped| Err(stopped.into())).map_err(|cause| {
             let cause = object_store::Error::Generic { store: "backup", source: cause.into() };
             self.failed("delete half-written files in", &cluster_id.into(), cause)
@@ -26,20 +26,20 @@ impl Storage {
 }
 
 /// Goes on after an error, and returns the first one.
-fn delete_in_layers(cluster: &Path, before: SystemTime) -> io::Result<()> {
-    let is_layer = |entry: &DirEntry| entry.file_name().to_str().is_some_and(is_id) && entry.path().is_dir();
-    let layers = entries(cluster)?.into_iter().filter(is_layer);
-    layers.map(|layer| delete_in_layer(&layer.path(), before)).fold(Ok(()), Result::and)
+fn delete_in_backups(cluster: &Path, before: SystemTime) -> io::Result<()> {
+    let is_backup = |entry: &DirEntry| entry.file_name().to_str().is_some_and(is_id) && entry.path().is_dir();
+    let backups = entries(cluster)?.into_iter().filter(is_backup);
+    backups.map(|backup| delete_in_backup(&backup.path(), before)).fold(Ok(()), Result::and)
 }
 
-fn delete_in_layer(layer: &Path, before: SystemTime) -> io::Result<()> {
-    for file in entries(layer)?.into_iter().filter(is_half_written) {
+fn delete_in_backup(backup: &Path, before: SystemTime) -> io::Result<()> {
+    for file in entries(backup)?.into_iter().filter(is_half_written) {
         let is_old = file.metadata().and_then(|of| Ok(of.is_file() && of.modified()? < before));
         let path = file.path();
         if unless_gone(&path, is_old)? {
             unless_gone(&path, fs::remove_file(&path))?;
             // This only succeeds if the file was the last one.
-            let _ = fs::remove_dir(layer);
+            let _ = fs::remove_dir(backup);
         }
     }
     Ok(())

@@ -17,7 +17,7 @@ pub(super) type Salt = [u8; 32];
 #[derive(Clone)]
 pub(super) struct Key([u8; 32]);
 
-/// The keys for a place. The first one encrypts, and all of them decrypt. The default has none.
+/// The keys for a destination. The first one encrypts, and all of them decrypt. The default has none.
 #[derive(Clone, Default)]
 pub struct KeyRing(Vec<Key>);
 

@@ -1,4 +1,4 @@
-//! Finds the layers in a place, and what an unfinished one has already.
+//! Finds the backups in a destination, and what an unfinished one has already.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -9,22 +9,22 @@ use object_store::path::Path;
 use proto::backup::v1::{Manifest, Span};
 
 use super::{AT_ONCE, Flaw, Folder, KeyRing, MANIFEST, ROWS, SPAN, Storage, VERIFIED};
-use crate::layer::files_of;
+use crate::backup::files_of;
 use crate::mutant::{Mutant, planted};
-use crate::{Catalog, Error, Layer, Time};
+use crate::{Backup, Catalog, Error, Time};
 
 /// In milliseconds.
 const DAY: u64 = 86_400_000;
 
-/// The layers of the last catalog. They are not read again while a listing shows the same of them.
+/// The backups of the last catalog. They are not read again while a listing shows the same of them.
 #[derive(Debug, Default)]
 pub(super) struct Known {
-    layers: BTreeMap<Folder, (Listed, Layer)>,
+    backups: BTreeMap<Folder, (Listed, Backup)>,
     /// The day of the last call of [`Storage::forget_daily`], counted from 1970.
     day: Option<u64>,
 }
 
-/// What a listing shows of a layer.
+/// What a listing shows of a backup.
 #[derive(PartialEq, Debug, Default)]
 pub(super) struct Listed {
     manifest: Option<Version>,
@@ -47,16 +47,16 @@ fn fingerprint(name: &str, size: u64) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one((name, size))
 }
 
-/// Returns whether a name can be the id of a cluster or a layer.
+/// Returns whether a name can be the id of a cluster or a backup.
 pub(super) fn is_id(name: &str) -> bool {
     name.len() == 32 && name.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// Returns the folder and the name of an object, unless something else has put it into the place.
+/// Returns the folder and the name of an object, unless something else has put it into the destination.
 fn locate(path: &Path) -> Option<(Folder, &str)> {
-    let [cluster_id, layer, name] = path.as_ref().split('/').collect::<Vec<_>>()[..] else { return None };
-    let folder = Folder { cluster_id: cluster_id.to_owned(), layer: layer.to_owned() };
-    (is_id(cluster_id) && is_id(layer)).then_some((folder, name))
+    let [cluster_id, backup, name] = path.as_ref().split('/').collect::<Vec<_>>()[..] else { return None };
+    let folder = Folder { cluster_id: cluster_id.to_owned(), layer: backup.to_owned() };
+    (is_id(cluster_id) && is_id(backup)).then_some((folder, name))
 }
 
 /// Treats an object that cannot be used like one that is not there.
@@ -65,25 +65,25 @@ fn if_usable<T>(read: Result<T, Error>) -> Result<Option<T>, Error> {
 }
 
 impl Storage {
-    /// Returns the layers of one cluster, or of all.
+    /// Returns the backups of one cluster, or of all.
     ///
     /// # Errors
     /// The storage does not answer. Manifests that cannot be used are listed in the catalog.
     pub async fn catalog(&self, cluster_id: Option<&str>) -> Result<Catalog, Error> {
         let mut listed = BTreeMap::new();
         for root in self.roots(cluster_id).await? {
-            self.list_layers(&root, &mut listed).await?;
+            self.list_backups(&root, &mut listed).await?;
         }
         let read = |(folder, listed): (Folder, Listed)| async move {
-            let layer = self.layer(&folder, &listed).await;
-            (folder, listed, layer)
+            let backup = self.backup(&folder, &listed).await;
+            (folder, listed, backup)
         };
         let (mut catalog, mut complete) = (Catalog::default(), BTreeMap::new());
-        let mut layers = stream::iter(listed).map(read).buffered(AT_ONCE);
-        while let Some((folder, listed, layer)) = layers.next().await {
-            match layer {
-                Ok(Some(layer)) => {
-                    catalog.layers.push(layer);
+        let mut backups = stream::iter(listed).map(read).buffered(AT_ONCE);
+        while let Some((folder, listed, backup)) = backups.next().await {
+            match backup {
+                Ok(Some(backup)) => {
+                    catalog.backups.push(backup);
                     complete.insert(folder, listed);
                 }
                 Ok(None) => catalog.unfinished.push((folder, listed.modified)),
@@ -91,13 +91,13 @@ impl Storage {
             }
         }
         self.read_plain(&mut catalog).await?;
-        catalog.layers.sort_by_key(|layer| (layer.timestamp, layer.wall_millis));
+        catalog.backups.sort_by_key(|backup| (backup.timestamp, backup.wall_millis));
         catalog.load_parts_for_branches(self).await?;
-        let known = catalog.layers.iter().filter_map(|layer| {
-            let (folder, listed) = complete.remove_entry(&layer.folder())?;
-            Some((folder, (listed, layer.clone())))
+        let known = catalog.backups.iter().filter_map(|backup| {
+            let (folder, listed) = complete.remove_entry(&backup.folder())?;
+            Some((folder, (listed, backup.clone())))
         });
-        let remembered = &mut self.known().layers;
+        let remembered = &mut self.known().backups;
         remembered.retain(|folder, _| cluster_id.is_some_and(|listed| folder.cluster_id != listed));
         remembered.extend(known);
         Ok(catalog)
@@ -114,8 +114,8 @@ impl Storage {
         Ok(top.common_prefixes.into_iter().filter(|folder| is_id(folder.as_ref())).collect())
     }
 
-    /// Adds what a listing shows of the layers in a folder.
-    async fn list_layers(&self, root: &Path, listed: &mut BTreeMap<Folder, Listed>) -> Result<(), Error> {
+    /// Adds what a listing shows of the backups in a folder.
+    async fn list_backups(&self, root: &Path, listed: &mut BTreeMap<Folder, Listed>) -> Result<(), Error> {
         let mut objects = self.store.list(Some(root));
         while let Some(object) = objects.try_next().await.map_err(|cause| self.failed("list", root, cause))? {
             let Some((folder, name)) = locate(&object.location) else { continue };
@@ -132,28 +132,28 @@ impl Storage {
         Ok(())
     }
 
-    /// Finds out of which cluster and time the layers are that only lack encryption.
+    /// Finds out of which cluster and time the backups are that only lack encryption.
     async fn read_plain(&self, catalog: &mut Catalog) -> Result<(), Error> {
         let keyless = Self { keys: KeyRing::default(), ..self.clone() };
         let plain = catalog.unreadable.iter_mut().filter(|of| of.flaw == Flaw::NotEncrypted);
         let read = stream::iter(plain).map(async |of| {
             let manifest = if_usable(keyless.manifest(&of.folder).await)?.flatten();
-            of.plain = manifest.map(|manifest| Box::new(Layer::of(&manifest)));
+            of.plain = manifest.map(|manifest| Box::new(Backup::of(&manifest)));
             Ok(())
         });
         read.buffer_unordered(AT_ONCE).try_collect().await
     }
 
-    /// Makes the next catalog read the manifest of a layer again.
+    /// Makes the next catalog read the manifest of a backup again.
     pub(crate) fn forget(&self, folder: &Folder) {
-        self.known().layers.remove(folder);
+        self.known().backups.remove(folder);
     }
 
-    /// Does so for all layers once a day, because a manifest can rot without any change in the listing.
+    /// Does so for all backups once a day, because a manifest can rot without any change in the listing.
     pub(crate) fn forget_daily(&self, Time(now): Time) {
         let mut known = self.known();
         if known.day.replace(now / DAY).is_some_and(|day| day != now / DAY) {
-            known.layers.clear();
+            known.backups.clear();
         }
     }
 
@@ -161,12 +161,12 @@ impl Storage {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn layer(&self, folder: &Folder, listed: &Listed) -> Result<Option<Layer>, Error> {
-        let known = self.known().layers.remove(folder);
-        if let Some((_, layer)) =
+    async fn backup(&self, folder: &Folder, listed: &Listed) -> Result<Option<Backup>, Error> {
+        let known = self.known().backups.remove(folder);
+        if let Some((_, backup)) =
             known.filter(|(then, _)| then == listed || planted(Mutant::ManifestRemembered))
         {
-            return Ok(Some(layer));
+            return Ok(Some(backup));
         }
         let manifest = if listed.manifest.is_some() { self.manifest(folder).await? } else { None };
         let Some(manifest) = manifest else { return Ok(None) };
@@ -175,10 +175,10 @@ impl Storage {
             None => None,
         };
         let damage = self.damage(&manifest, listed).await?;
-        Ok(Some(Layer { verification, damage, ..Layer::of(&manifest) }))
+        Ok(Some(Backup { verification, damage, ..Backup::of(&manifest) }))
     }
 
-    /// Names a file that a layer has lost.
+    /// Names a file that a backup has lost.
     async fn damage(&self, manifest: &Manifest, listed: &Listed) -> Result<Option<String>, Error> {
         let named = files_of(manifest).fold(0, |all, file| all ^ fingerprint(&file.name, file.stored_bytes));
         if named == listed.files || planted(Mutant::LostFilesUnnoticed) {
@@ -191,7 +191,7 @@ impl Storage {
         }
     }
 
-    /// Returns the complete spans of an unfinished layer, in order. Of those that overlap, only one is kept.
+    /// Returns the complete spans of an unfinished backup, in order. Of those that overlap, only one is kept.
     pub(crate) async fn complete_spans(&self, folder: &Folder) -> Result<Vec<Span>, Error> {
         let objects = self.list(&folder.path()).await?;
         let sizes: BTreeMap<_, _> =

@@ -1,26 +1,26 @@
-//! The objects of the backups in one place. Their names are random, so nothing needs a conditional put.
+//! The objects of the backups in one destination. Their names are random, so nothing needs a conditional put.
 //!
 //! ```text
-//!   CLUSTER/LAYER/ID.rows   a file of rows
-//!   CLUSTER/LAYER/ID.span   a span that is complete, so that a repeated run can keep it
-//!   CLUSTER/LAYER/manifest  comes last
-//!   CLUSTER/LAYER/verified  the last verification of a base
-//!   CLUSTER/schedules/ID    how long a schedule needs the layers
+//!   CLUSTER/BACKUP/ID.rows   a file of rows
+//!   CLUSTER/BACKUP/ID.span   a span that is complete, so that a repeated run can keep it
+//!   CLUSTER/BACKUP/manifest  comes last
+//!   CLUSTER/BACKUP/verified  the last verification of a base
+//!   CLUSTER/schedules/ID    how long a schedule needs the backups
 //! ```
 
+mod destination;
 mod half_written;
 mod keys;
 mod listing;
 mod nested;
 mod object;
 mod pasted;
-mod place;
 mod rows;
 mod schedules;
 
+pub use destination::Access;
 pub use keys::KeyRing;
 pub use object::Flaw;
-pub use place::Access;
 pub use rows::Blocks;
 pub(crate) use rows::memory;
 pub(crate) use schedules::Record;
@@ -36,10 +36,10 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use prost::Message;
 use proto::backup::v1::{Manifest, Span, Verification};
 
-use crate::{Error, Layer, random_id};
+use crate::{Backup, Error, random_id};
+use destination::Destination;
 use listing::Known;
 use object::{FORMAT, Reader, WITH_ETCD, Writer};
-use place::Place;
 
 const MANIFEST: &str = "manifest";
 const VERIFIED: &str = "verified";
@@ -50,17 +50,17 @@ pub(crate) const AT_ONCE: usize = 16;
 /// No object is larger. Only manifests come near this.
 const MAX_OBJECT_BYTES: u64 = 1 << 30;
 
-/// The folder of a layer.
+/// The folder of a backup.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Folder {
     /// The id of the cluster.
     pub cluster_id: String,
-    /// The id of the layer.
+    /// The id of the backup.
     pub layer: String,
 }
 
 impl Folder {
-    /// Returns the folder of the layer with this manifest.
+    /// Returns the folder of the backup with this manifest.
     #[must_use]
     pub fn of(manifest: &Manifest) -> Self {
         Self { cluster_id: manifest.cluster_id.clone(), layer: manifest.layer.clone() }
@@ -75,34 +75,34 @@ impl Folder {
     }
 }
 
-/// A place for backups.
+/// A destination for backups.
 #[derive(Clone, Debug)]
 pub struct Storage {
     store: Arc<dyn ObjectStore>,
     name: String,
-    /// Where the objects are, if the place is a folder.
+    /// Where the objects are, if the destination is a folder.
     directory: Option<PathBuf>,
     keys: KeyRing,
     known: Arc<Mutex<Known>>,
 }
 
 impl Storage {
-    /// Opens the place at a URL, or a folder. Nothing is sent yet.
+    /// Opens the destination at a URL, or a folder. Nothing is sent yet.
     ///
     /// # Errors
     /// It is misspelt, or credentials are missing.
-    pub fn open(place: &str, access: &Access, keys: KeyRing) -> Result<Self, Error> {
-        let Place { store, name, directory } = place::open(place, access)?;
+    pub fn open(destination: &str, access: &Access, keys: KeyRing) -> Result<Self, Error> {
+        let Destination { store, name, directory } = destination::open(destination, access)?;
         Ok(Self { store, name, directory, keys, known: Arc::default() })
     }
 
-    /// Returns the place in a store that is open.
+    /// Returns the destination in a store that is open.
     #[must_use]
     pub fn on(store: Arc<dyn ObjectStore>, name: String, keys: KeyRing) -> Self {
         Self { store, name, directory: None, keys, known: Arc::default() }
     }
 
-    /// Returns the name of the place, which does not depend on how it was spelt.
+    /// Returns the name of the destination, which does not depend on how it was spelt.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -164,7 +164,7 @@ impl Storage {
         self.store.list(Some(folder)).try_collect().await.map_err(|cause| self.failed("list", folder, cause))
     }
 
-    /// Returns the manifest of a layer, or `None` if the layer is unfinished.
+    /// Returns the manifest of a backup, or `None` if the backup is unfinished.
     pub(crate) async fn manifest(&self, folder: &Folder) -> Result<Option<Manifest>, Error> {
         let path = folder.object(MANIFEST);
         let manifest: Manifest = match self.get_message(&path).await {
@@ -180,34 +180,34 @@ impl Storage {
         Ok(Some(manifest))
     }
 
-    /// Returns the manifest of a layer in a catalog.
+    /// Returns the manifest of a backup in a catalog.
     ///
     /// # Errors
     /// The manifest is damaged or gone, or the storage has failed.
-    pub async fn manifest_of(&self, layer: &Layer) -> Result<Manifest, Error> {
-        let folder = layer.folder();
+    pub async fn manifest_of(&self, backup: &Backup) -> Result<Manifest, Error> {
+        let folder = backup.folder();
         let missing = || self.flawed(&folder.object(MANIFEST), Flaw::Missing);
         let manifest =
             self.manifest(&folder).await.inspect_err(|_| self.forget(&folder))?.ok_or_else(missing)?;
-        // Two workers may store the same layer, one before and one after an import into the etcd keyspace.
-        if Layer::of(&manifest).interrupts_etcd != layer.interrupts_etcd {
-            return Err(Error::Contended("a layer in this place"));
+        // Two workers may store the same backup, one before and one after an import into the etcd keyspace.
+        if Backup::of(&manifest).interrupts_etcd != backup.interrupts_etcd {
+            return Err(Error::Contended("a backup in this destination"));
         }
         Ok(manifest)
     }
 
-    /// Completes a layer, unless another worker has. Returns the manifest that counts.
+    /// Completes a backup, unless another worker has. Returns the manifest that counts.
     pub(crate) async fn store_manifest(&self, manifest: Manifest) -> Result<Manifest, Error> {
         let folder = Folder::of(&manifest);
         if let Some(stored) = self.manifest(&folder).await? {
             return Ok(stored);
         }
-        assert!(has_all_keys(&manifest.spans), "the spans of a layer leave no gap");
+        assert!(has_all_keys(&manifest.spans), "the spans of a backup leave no gap");
         let format = if manifest.etcd.is_some() { WITH_ETCD } else { FORMAT };
         self.put_message(&folder.object(MANIFEST), &manifest, format).await.map(|()| manifest)
     }
 
-    /// Records that a span of an unfinished layer is complete.
+    /// Records that a span of an unfinished backup is complete.
     pub(crate) async fn store_span(&self, folder: &Folder, span: &Span) -> Result<(), Error> {
         self.put_message(&folder.object(&format!("{}.{SPAN}", random_id())), span, FORMAT).await
     }
@@ -224,7 +224,7 @@ impl Storage {
         self.put_message(&Folder::of(base).object(VERIFIED), verification, FORMAT).await
     }
 
-    /// Deletes a layer. Its manifest goes first, so that an interruption leaves nothing that looks complete.
+    /// Deletes a backup. Its manifest goes first, so that an interruption leaves nothing that looks complete.
     pub(crate) async fn delete(&self, folder: &Folder) -> Result<(), Error> {
         let (manifests, files): (Vec<_>, Vec<_>) = self
             .list(&folder.path())
@@ -263,15 +263,16 @@ mod tests {
 
     use super::*;
 
-    /// A fold would otherwise hide that the layer lacks the etcd keyspace.
+    /// A fold would otherwise hide that the backup lacks the etcd keyspace.
     #[tokio::test]
     async fn a_manifest_is_refused_if_another_worker_has_replaced_it_after_an_import() {
         let storage = Storage::on(Arc::new(InMemory::new()), "place".to_owned(), KeyRing::default());
-        let (cluster_id, layer) = (random_id(), random_id());
-        let listed = Manifest { cluster_id, layer, spans: vec![Span::default()], ..Manifest::default() };
+        let (cluster_id, backup) = (random_id(), random_id());
+        let listed =
+            Manifest { cluster_id, layer: backup, spans: vec![Span::default()], ..Manifest::default() };
         let stored = Manifest { etcd: Some(EtcdLayer::default()), ..listed.clone() };
         storage.store_manifest(stored.clone()).await.unwrap();
-        assert_eq!(storage.manifest_of(&Layer::of(&stored)).await.unwrap(), stored);
-        assert!(matches!(storage.manifest_of(&Layer::of(&listed)).await, Err(Error::Contended(_))));
+        assert_eq!(storage.manifest_of(&Backup::of(&stored)).await.unwrap(), stored);
+        assert!(matches!(storage.manifest_of(&Backup::of(&listed)).await, Err(Error::Contended(_))));
     }
 }

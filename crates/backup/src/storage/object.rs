@@ -46,7 +46,7 @@ pub enum Flaw {
     #[error("is not a file of a backup")]
     Foreign,
     /// It is whole, but not the expected one.
-    #[error("belongs to another layer or cluster")]
+    #[error("belongs to another backup or cluster")]
     Misplaced,
     /// A newer version has written it.
     #[error("has format {0}, but this version reads up to {WITH_ETCD}: use a newer kvctl")]

@@ -48,7 +48,7 @@ pub struct Blocks<'a> {
 }
 
 impl Storage {
-    /// Stores rows as a new file of a layer.
+    /// Stores rows as a new file of a backup.
     pub(crate) async fn write_rows(&self, folder: &Folder, rows: Vec<Row>) -> Result<File, Error> {
         let (name, keys) = (format!("{}.{ROWS}", random_id()), self.keys.clone());
         let row_bytes = rows.iter().map(|row| (memory(row) - size_of::<Row>()) as u64).sum();
@@ -69,7 +69,7 @@ impl Storage {
     /// # Errors
     /// The file cannot be read, or is not the one that the manifest names.
     pub async fn read<'a>(&'a self, piece: &'a Piece<'a>) -> Result<Blocks<'a>, Error> {
-        let path = Folder::of(piece.layer).object(&piece.file.name);
+        let path = Folder::of(piece.backup).object(&piece.file.name);
         let reader = self.get(&path).await?;
         if reader.hash != piece.file.hash && !planted(Mutant::HashUnchecked) {
             return Err(self.flawed(&path, Flaw::Misplaced));
@@ -85,14 +85,14 @@ impl Storage {
     /// # Errors
     /// Names the first one that is not.
     pub async fn check_files(&self, pieces: &[Piece<'_>]) -> Result<(), Error> {
-        for of_layer in pieces.chunk_by(|one, next| one.layer.layer == next.layer.layer) {
-            let files = of_layer.iter().map(|piece| piece.file);
-            self.check_listed(&Folder::of(of_layer[0].layer), files).await?;
+        for of_backup in pieces.chunk_by(|one, next| one.backup.layer == next.backup.layer) {
+            let files = of_backup.iter().map(|piece| piece.file);
+            self.check_listed(&Folder::of(of_backup[0].backup), files).await?;
         }
         Ok(())
     }
 
-    /// Does the same for some files of one layer.
+    /// Does the same for some files of one backup.
     pub(super) async fn check_listed(
         &self,
         folder: &Folder,

@@ -1,4 +1,4 @@
-//! Stores the records in which schedules say how long they need the layers of a cluster.
+//! Stores the records in which schedules say how long they need the backups of a cluster.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
@@ -40,7 +40,7 @@ impl Storage {
         let read = self.get_message(&path).await;
         match read {
             Ok(schedule) => Ok(Some(Record { schedule, cluster_id, path })),
-            // While layers with another key are left, these keep anything from being pruned.
+            // While backups with another key are left, these keep anything from being pruned.
             Err(Error::Object {
                 flaw: Flaw::Missing | Flaw::Foreign | Flaw::WrongKey | Flaw::NotEncrypted,
                 ..

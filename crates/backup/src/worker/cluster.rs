@@ -54,7 +54,7 @@ pub trait Cluster {
     async fn set_bookmark(&self, bookmark: Bookmark) -> Result<Option<u64>, Error>;
     /// Ends a bookmark.
     async fn remove_bookmark(&self, id: u64) -> Result<(), Error>;
-    /// Places a hold, and returns its id.
+    /// Destinations a hold, and returns its id.
     async fn hold(&self, timestamp: u64, duration: Duration) -> Result<u64, Error>;
     /// Ends a hold.
     async fn release_hold(&self, id: u64) -> Result<(), Error>;

@@ -1,4 +1,4 @@
-//! Copies the rows of a layer from the cluster. The work is divided by keys, so splits and merges do not matter.
+//! Copies the rows of a backup from the cluster. The work is divided by keys, so splits and merges do not matter.
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ use crate::storage::{Folder, memory};
 pub(super) const AT_ONCE: usize = 4;
 /// Changes are divided at so many ranges at most. Most of them have few, and would each get a tiny file.
 const CHANGES_PARTS: usize = 16;
-/// A layer that takes longer gets a hold of its own, because its bookmark may end. This is below the least retention.
+/// A backup that takes longer gets a hold of its own, because its bookmark may end. This is below the least retention.
 const HELD_AFTER: Duration = Duration::from_secs(20);
 /// The duration of that hold, which ends by itself if the worker is killed.
 const HOLD: Duration = Duration::from_secs(3_600);
 
-/// Returns the keys at which a layer of changes is divided.
+/// Returns the keys at which an incremental backup is divided.
 pub(super) fn cuts_for_changes(split_keys: &[SplitKey]) -> Vec<Bytes> {
     split_keys.iter().step_by(split_keys.len() / CHANGES_PARTS + 1).map(|split| split.key.clone()).collect()
 }
@@ -54,40 +54,40 @@ pub(super) fn remaining(done: &[Span], cuts: &[Bytes]) -> Vec<KeySpan> {
 }
 
 impl<C: Cluster> Worker<'_, C> {
-    /// Copies the spans that the layer which `mark` announces lacks, and stores its manifest.
-    pub(super) async fn complete(&self, mut layer: Manifest, mark: &Mark) -> Result<Manifest, Error> {
-        let folder = Folder::of(&layer);
+    /// Copies the spans that the backup which `mark` announces lacks, and stores its manifest.
+    pub(super) async fn complete(&self, mut backup: Manifest, mark: &Mark) -> Result<Manifest, Error> {
+        let folder = Folder::of(&backup);
         if let Some(stored) = self.storage.manifest(&folder).await? {
             return Ok(stored);
         }
         let split_keys = self.cluster.split_keys().await?;
-        let cuts = match layer.after {
+        let cuts = match backup.after {
             Some(_) => cuts_for_changes(&split_keys),
             None => split_keys.iter().map(|split| split.key.clone()).collect(),
         };
         let mut spans = self.storage.complete_spans(&folder).await?;
-        let copies = stream::iter(remaining(&spans, &cuts)).map(|keys| self.copy(&layer, &folder, keys));
+        let copies = stream::iter(remaining(&spans, &cuts)).map(|keys| self.copy(&backup, &folder, keys));
         // The etcd keyspace comes first, because its leases can only be read as they are at present.
         let copying = async {
-            let etcd = self.copy_etcd(&layer, mark).await?;
+            let etcd = self.copy_etcd(&backup, mark).await?;
             Ok((etcd, copies.buffer_unordered(AT_ONCE).try_concat().await?))
         };
         let mut hold = None;
         let copied = tokio::select! {
             copied = copying => copied,
-            error = self.keep(layer.after.unwrap_or(layer.timestamp), &mut hold) => Err(error),
+            error = self.keep(backup.after.unwrap_or(backup.timestamp), &mut hold) => Err(error),
         };
         if let Some(hold) = hold {
             // Otherwise it ends by itself.
             let _ = self.cluster.release_hold(hold).await;
         }
         let (etcd, copied) = copied?;
-        layer.etcd = etcd;
+        backup.etcd = etcd;
         spans.extend(copied);
         spans.sort_by(|one, other| one.start.cmp(&other.start));
-        layer.spans = spans;
-        layer.split_keys = if layer.after.is_none() { split_keys } else { Vec::new() };
-        self.storage.store_manifest(layer).await
+        backup.spans = spans;
+        backup.split_keys = if backup.after.is_none() { split_keys } else { Vec::new() };
+        self.storage.store_manifest(backup).await
     }
 
     /// Holds a timestamp until that fails.
@@ -106,19 +106,19 @@ impl<C: Cluster> Worker<'_, C> {
         }
     }
 
-    async fn copy(&self, layer: &Manifest, folder: &Folder, keys: KeySpan) -> Result<Vec<Span>, Error> {
-        let (is_base, mut spans) = (layer.after.is_none(), Vec::new());
+    async fn copy(&self, backup: &Manifest, folder: &Folder, keys: KeySpan) -> Result<Vec<Span>, Error> {
+        let (is_base, mut spans) = (backup.after.is_none(), Vec::new());
         let mut writer =
             SpanWriter::new(self.storage, folder, self.options.file_bytes, keys.start.clone(), is_base);
         let timestamp =
-            if planted(Mutant::TimestampPerSpan) { self.cluster.begin().await? } else { layer.timestamp };
+            if planted(Mutant::TimestampPerSpan) { self.cluster.begin().await? } else { backup.timestamp };
         let mut next = Some(keys.start);
         while let Some(start) = next {
             let rest = KeySpan { start, end: keys.end.clone() };
-            next = match layer.after {
+            next = match backup.after {
                 Some(after) => {
                     let take = async |rows| self.take(&mut writer, rows).await;
-                    self.copy_changes(rest, after, layer.timestamp, take).await?
+                    self.copy_changes(rest, after, backup.timestamp, take).await?
                 }
                 None => {
                     let page = self.cluster.scan(&rest, timestamp).await?;

@@ -1,4 +1,4 @@
-//! Copies the etcd keyspace into a layer, and folds what several layers have of it.
+//! Copies the etcd keyspace into a backup, and folds what several backups have of it.
 
 use std::collections::BTreeMap;
 
@@ -26,8 +26,8 @@ impl<C: Cluster> Worker<'_, C> {
         SpanWriter::new(self.storage, folder, self.options.file_bytes, Bytes::new(), has_digest)
     }
 
-    /// Returns a new layer that ends at the present, with its revision.
-    pub(super) async fn next_layer(&self) -> Result<Part, Error> {
+    /// Returns a new backup that ends at the present, with its revision.
+    pub(super) async fn next_backup(&self) -> Result<Part, Error> {
         let reached = self.etcd_revision().await?;
         let (begun, next) = (Instant::now(), self.present().await?);
         self.check_time(&next, begun).await?;
@@ -52,23 +52,23 @@ impl<C: Cluster> Worker<'_, C> {
         Ok((is_of_then || planted(Mutant::CopiesLaterImport)).then_some(state))
     }
 
-    /// Copies what the layer that `mark` announces needs of the keyspace, if that is in use. Storing the mark has waited
-    /// for all writes up to the timestamp of the layer.
-    pub(super) async fn copy_etcd(&self, layer: &Manifest, mark: &Mark) -> Result<Option<EtcdLayer>, Error> {
+    /// Copies what the backup that `mark` announces needs of the keyspace, if that is in use. Storing the mark has waited
+    /// for all writes up to the timestamp of the backup.
+    pub(super) async fn copy_etcd(&self, backup: &Manifest, mark: &Mark) -> Result<Option<EtcdLayer>, Error> {
         let reached = mark.next.as_ref().map_or(0, |next| next.etcd_revision);
-        let Some(state) = self.etcd_at(layer.timestamp, reached).await? else {
-            if layer.after.is_none() {
+        let Some(state) = self.etcd_at(backup.timestamp, reached).await? else {
+            if backup.after.is_none() {
                 self.cluster.remove_bookmark(mark.id).await?;
                 return Err(Error::TooOld);
             }
-            // Another worker may be completing this layer, so a different one in its place would fork the history.
+            // Another worker may be completing this backup, so a different one in its place would fork the history.
             return Ok(Some(EtcdLayer { revision: reached.max(1), ..EtcdLayer::default() }));
         };
         if state.revision == 0 {
             return Ok(None);
         }
-        let (folder, since) = (Folder::of(layer), mark.etcd_revision.max(1));
-        let changes = match layer.after.filter(|_| since >= state.oldest) {
+        let (folder, since) = (Folder::of(backup), mark.etcd_revision.max(1));
+        let changes = match backup.after.filter(|_| since >= state.oldest) {
             Some(after) => self.copy_etcd_changes(&folder, after, since, state.revision).await?,
             None => None,
         };
@@ -80,19 +80,19 @@ impl<C: Cluster> Worker<'_, C> {
                     (self.writer(&folder, true), (!state.importing).then(Bytes::new));
                 while let Some(start) = next {
                     let page = self.cluster.scan_etcd(state.revision, start).await?;
-                    self.take(&mut writer, stamped(page.rows, layer.timestamp)).await?;
+                    self.take(&mut writer, stamped(page.rows, backup.timestamp)).await?;
                     next = page.resume;
                 }
                 writer.close(Bytes::new()).await?
             }
         };
         let mut writer = self.writer(&folder, false);
-        self.take(&mut writer, stamped(state.leases, layer.timestamp)).await?;
+        self.take(&mut writer, stamped(state.leases, backup.timestamp)).await?;
         let leases = writer.close(Bytes::new()).await?;
         Ok(Some(EtcdLayer { revision: state.revision, complete, keys: Some(keys), leases: Some(leases) }))
     }
 
-    /// Copies the changes between two revisions. Returns `None` if some are too old for a layer that begins `after` a
+    /// Copies the changes between two revisions. Returns `None` if some are too old for a backup that begins `after` a
     /// timestamp, as when an older program has written its parent.
     async fn copy_etcd_changes(
         &self,
@@ -113,13 +113,13 @@ impl<C: Cluster> Worker<'_, C> {
         writer.close(Bytes::new()).await.map(Some)
     }
 
-    /// Folds the changes of some layers, and keeps the newest row of each lease.
+    /// Folds the changes of some backups, and keeps the newest row of each lease.
     pub(super) async fn fold_etcd(
         &self,
         folder: &Folder,
         steps: &[Step<&Manifest>],
     ) -> Result<Option<EtcdLayer>, Error> {
-        let Some(last) = steps.last().and_then(|last| last.layer.etcd.as_ref()) else { return Ok(None) };
+        let Some(last) = steps.last().and_then(|last| last.backup.etcd.as_ref()) else { return Ok(None) };
         let keys = self.merge(folder, steps.iter().flat_map(|step| step.etcd_keys())).await?;
         let mut leases = BTreeMap::new();
         for piece in steps.iter().flat_map(|step| step.etcd_leases()) {

@@ -1,4 +1,4 @@
-//! The log: a layer of changes every few seconds. Each hour of it is folded into one layer.
+//! The log: an incremental backup every few seconds. Each hour of it is folded into one backup.
 //!
 //! The changes are read in rounds, while the leaders still have them in memory. A watch would bring them sooner, but
 //! takes a request for nearly every commit, which slows writers down.
@@ -19,17 +19,17 @@ use super::span::SpanWriter;
 use super::{Cluster, Worker};
 use crate::chain::{Step, load_steps};
 use crate::storage::{Folder, memory};
-use crate::{Error, Layer, Piece, random_id};
+use crate::{Backup, Error, Piece, random_id};
 
 const HOUR: u64 = 3_600_000;
 /// Rounds follow each other faster while they bring more than this, in bytes. A node keeps 32 MiB of recent changes.
 const ROUND_BYTES: usize = 2 << 20;
-/// The least and the most rounds for one layer.
+/// The least and the most rounds for one backup.
 const ROUNDS: (u32, u32) = (4, 64);
 
 impl<C: Cluster> Worker<'_, C> {
-    /// Follows the changes after the last layer, and stores a layer of them after each `interval`. Passes each to
-    /// `stored`, and returns once that says false.
+    /// Follows the changes after the last backup, and stores an incremental backup of them after each `interval`.
+    /// Passes each to `stored`, and returns once that says false.
     ///
     /// # Errors
     /// After any of them, [`Worker::run`] catches up again.
@@ -43,7 +43,7 @@ impl<C: Cluster> Worker<'_, C> {
             return Err(Error::BookmarkEnded);
         }
         if mark.layer.is_empty() || mark.next.is_some() {
-            return Err(Error::Contended("the bookmark of this place"));
+            return Err(Error::Contended("the bookmark of this destination"));
         }
         let mut rounds = ROUNDS.0;
         loop {
@@ -63,19 +63,19 @@ impl<C: Cluster> Worker<'_, C> {
                 if Instant::now() >= deadline {
                     match self.etcd_at(next.timestamp, reached).await? {
                         Some(state) => break Part { etcd_revision: state.revision, ..next },
-                        // One more round ends the layer after the import.
+                        // One more round ends the backup after the import.
                         None => reached = self.etcd_revision().await?,
                     }
                 }
             };
             self.check_time(&next, due).await?;
-            let layer = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
+            let backup = self.manifest(&about, &mark.layer, Some(mark.timestamp), &next);
             mark = Mark { next: Some(next), ..mark }.store(self.cluster).await?;
             let spans = vec![writer.into_inner().close(Bytes::new()).await?];
-            let etcd = self.copy_etcd(&layer, &mark).await?;
-            let layer = self.storage.store_manifest(Manifest { spans, etcd, ..layer }).await?;
-            mark = mark.after(&layer).store(self.cluster).await?;
-            if !stored(&layer) {
+            let etcd = self.copy_etcd(&backup, &mark).await?;
+            let backup = self.storage.store_manifest(Manifest { spans, etcd, ..backup }).await?;
+            mark = mark.after(&backup).store(self.cluster).await?;
+            if !stored(&backup) {
                 return Ok(());
             }
         }
@@ -104,7 +104,7 @@ impl<C: Cluster> Worker<'_, C> {
         copies.buffer_unordered(AT_ONCE).try_fold(0, async |all, bytes| Ok(all + bytes)).await
     }
 
-    /// Returns whether the last layer that was taken can still be restored.
+    /// Returns whether the last backup that was taken can still be restored.
     ///
     /// # Errors
     /// The cluster or the storage has failed.
@@ -113,7 +113,7 @@ impl<C: Cluster> Worker<'_, C> {
         catalog.can_restore(self.storage, &about.cluster_id, &mark.layer, mark.timestamp).await
     }
 
-    /// Folds the layers of each hour that is over into one, which can stand in for them. Returns the new layers.
+    /// Folds the backups of each hour that is over into one, which can stand in for them. Returns the new backups.
     ///
     /// # Errors
     /// The storage has failed. Or a file cannot be used, in which case the other hours are still folded.
@@ -122,10 +122,10 @@ impl<C: Cluster> Worker<'_, C> {
         let Some(branch) = catalog.branches().into_iter().rfind(|branch| !branch.steps.is_empty()) else {
             return Ok(Vec::new());
         };
-        // A layer that does not go on from the etcd keyspace before it stays on its own.
-        let hour = |step: &Step<&Layer>| {
-            let stands_alone = !step.layer.parts.is_empty() || step.layer.interrupts_etcd;
-            (!stands_alone).then_some(step.layer.wall_millis / HOUR)
+        // A backup that does not go on from the etcd keyspace before it stays on its own.
+        let hour = |step: &Step<&Backup>| {
+            let stands_alone = !step.backup.parts.is_empty() || step.backup.interrupts_etcd;
+            (!stands_alone).then_some(step.backup.wall_millis / HOUR)
         };
         let (mut folded, mut damage) = (Vec::new(), None);
         for steps in branch.steps.chunk_by(|one, next| hour(one).is_some() && hour(one) == hour(next)) {
@@ -134,7 +134,7 @@ impl<C: Cluster> Worker<'_, C> {
                 continue;
             }
             match self.fold_hour(cluster_id, steps).await {
-                Ok(layer) => folded.push(layer),
+                Ok(backup) => folded.push(backup),
                 // Otherwise no later hour would ever be folded.
                 Err(error @ Error::Object { .. }) => _ = damage.get_or_insert(error),
                 Err(error) => return Err(error),
@@ -143,23 +143,23 @@ impl<C: Cluster> Worker<'_, C> {
         damage.map_or(Ok(folded), Err)
     }
 
-    /// Stores one layer with the changes of several.
-    async fn fold_hour(&self, cluster_id: &str, steps: &[Step<&Layer>]) -> Result<Manifest, Error> {
+    /// Stores one backup with the changes of several.
+    async fn fold_hour(&self, cluster_id: &str, steps: &[Step<&Backup>]) -> Result<Manifest, Error> {
         let steps = load_steps(self.storage, steps).await?;
         let steps: Vec<_> = steps.iter().map(Step::as_ref).collect();
         let (first, last) = (steps[0], steps[steps.len() - 1]);
         let folder = Folder { cluster_id: cluster_id.to_owned(), layer: random_id() };
         let all = KeySpan::default();
-        let layer = Manifest {
+        let backup = Manifest {
             layer: folder.layer.clone(),
-            parent: first.layer.parent.clone(),
-            after: first.layer.after,
+            parent: first.backup.parent.clone(),
+            after: first.backup.after,
             spans: vec![self.merge(&folder, steps.iter().flat_map(|step| step.pieces(&all))).await?],
             etcd: self.fold_etcd(&folder, &steps).await?,
-            parts: steps.iter().map(|step| end_of(step.layer)).collect(),
-            ..last.layer.clone()
+            parts: steps.iter().map(|step| end_of(step.backup)).collect(),
+            ..last.backup.clone()
         };
-        self.storage.store_manifest(layer).await
+        self.storage.store_manifest(backup).await
     }
 
     /// Stores the rows of some pieces as one span.

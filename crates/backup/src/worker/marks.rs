@@ -1,5 +1,5 @@
-//! The bookmarks of one place. One stands at the end of the last layer, and another one at a base that is being written.
-//! Each announces a layer before any of it is read, so that a repeated run goes on with the same one.
+//! The bookmarks of one destination. One stands at the end of the last backup, and another one at a base that is being
+//! written. Each announces a backup before any of it is read, so that a repeated run goes on with the same one.
 
 use prost::Message;
 use proto::admin::v1::Bookmark;
@@ -8,13 +8,13 @@ use proto::backup::v1::{Manifest, Part, Position};
 use super::{About, Cluster};
 use crate::Error;
 
-/// Returns where a stored layer ends.
-pub(super) fn end_of(layer: &Manifest) -> Part {
+/// Returns where a stored backup ends.
+pub(super) fn end_of(backup: &Manifest) -> Part {
     Part {
-        layer: layer.layer.clone(),
-        timestamp: layer.timestamp,
-        wall_millis: layer.wall_millis,
-        etcd_revision: layer.etcd.as_ref().map_or(0, |etcd| etcd.revision),
+        layer: backup.layer.clone(),
+        timestamp: backup.timestamp,
+        wall_millis: backup.wall_millis,
+        etcd_revision: backup.etcd.as_ref().map_or(0, |etcd| etcd.revision),
     }
 }
 
@@ -25,9 +25,9 @@ pub(super) struct Mark {
     /// 0 if the cluster has no such bookmark.
     pub(super) id: u64,
     pub(super) timestamp: u64,
-    /// The stored layer that ends at the timestamp. Empty if there is none.
+    /// The stored backup that ends at the timestamp. Empty if there is none.
     pub(super) layer: String,
-    /// The revision of the etcd keyspace at the end of that layer.
+    /// The revision of the etcd keyspace at the end of that backup.
     pub(super) etcd_revision: i64,
     pub(super) next: Option<Part>,
 }
@@ -36,10 +36,10 @@ impl Mark {
     pub(super) fn find(about: &About, name: String) -> Self {
         let found =
             about.bookmarks.iter().find(|bookmark| bookmark.name == name).cloned().unwrap_or_default();
-        let Position { layer, next, etcd_revision, next_with_etcd } =
+        let Position { layer: backup, next, etcd_revision, next_with_etcd } =
             Position::decode(found.content).unwrap_or_default();
         let next = next.or(next_with_etcd);
-        Self { name, id: found.id, timestamp: found.timestamp, layer, etcd_revision, next }
+        Self { name, id: found.id, timestamp: found.timestamp, layer: backup, etcd_revision, next }
     }
 
     /// Returns the same bookmark as it is now.
@@ -60,17 +60,17 @@ impl Mark {
         match cluster.set_bookmark(bookmark).await? {
             Some(id) => Ok(Self { id, ..self }),
             None if self.current(cluster).await?.id == 0 => Err(Error::BookmarkEnded),
-            None => Err(Error::Contended("the bookmark of this place")),
+            None => Err(Error::Contended("the bookmark of this destination")),
         }
     }
 
-    /// Returns it at the end of a stored layer, from where changes go on.
-    pub(super) fn after(self, layer: &Manifest) -> Self {
-        Self { etcd_revision: end_of(layer).etcd_revision, ..self.at(&layer.layer, layer.timestamp) }
+    /// Returns it at the end of a stored backup, from where changes go on.
+    pub(super) fn after(self, backup: &Manifest) -> Self {
+        Self { etcd_revision: end_of(backup).etcd_revision, ..self.at(&backup.layer, backup.timestamp) }
     }
 
-    /// Returns it at the end of a layer.
-    pub(super) fn at(self, layer: &str, timestamp: u64) -> Self {
-        Self { layer: layer.to_owned(), timestamp, next: None, ..self }
+    /// Returns it at the end of a backup.
+    pub(super) fn at(self, backup: &str, timestamp: u64) -> Self {
+        Self { layer: backup.to_owned(), timestamp, next: None, ..self }
     }
 }

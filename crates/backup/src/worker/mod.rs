@@ -1,13 +1,13 @@
-//! Takes layers from a cluster. A worker keeps nothing itself, so it may be killed at any step, and several may run.
+//! Takes backups from a cluster. A worker keeps nothing itself, so it may be killed at any step, and several may run.
 //!
 //! ```text
 //!   cluster    what it needs of a cluster
-//!   admission  whether it may write to a place
-//!   slots      which bookmarks belong to that place
+//!   admission  whether it may write to a destination
+//!   slots      which bookmarks belong to that destination
 //!   marks      the bookmarks, which say where to go on
 //!   copy       reads the rows of a base or of changes
 //!   etcd       reads those of the etcd keyspace
-//!   log        takes layers continuously, and folds them
+//!   log        takes backups continuously, and folds them
 //!   span       stores rows in files
 //! ```
 
@@ -45,7 +45,7 @@ pub const MAX_CLOCK_SKEW: u64 = 60_000;
 /// What a run takes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Wanted {
-    /// The changes since the last layer, or a base if there is none to go on from.
+    /// The changes since the last backup, or a base if there is none to go on from.
     Changes,
     /// These changes, and then a new base.
     Base,
@@ -62,7 +62,7 @@ pub struct Options {
     pub bytes_per_second: Option<NonZeroU64>,
     /// A file ends once its rows take this much memory.
     pub file_bytes: usize,
-    /// Whether a new place may be begun without keys.
+    /// Whether a new destination may be begun without keys.
     pub unencrypted: bool,
     /// Whether the cluster may begin its backups beside those of another one with its name that is not its ancestor.
     pub beside_others: bool,
@@ -83,15 +83,15 @@ impl Default for Options {
 /// What a run has done.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Report {
-    /// The layers that it has completed, in order.
-    pub layers: Vec<Manifest>,
-    /// The times between which nothing can be restored, if it could not go on from the earlier layers.
+    /// The backups that it has completed, in order.
+    pub backups: Vec<Manifest>,
+    /// The times between which nothing can be restored, if it could not go on from the earlier backups.
     pub gap: Option<(Time, Time)>,
-    /// Whether the place had no bookmark, while another place with the same name has one.
+    /// Whether the destination had no bookmark, while another destination with the same name has one.
     pub has_neighbours: bool,
 }
 
-/// Backs up one cluster to one place.
+/// Backs up one cluster to one destination.
 pub struct Worker<'a, C> {
     cluster: &'a C,
     storage: &'a Storage,
@@ -107,7 +107,8 @@ impl<'a, C: Cluster> Worker<'a, C> {
         Self { cluster, storage, options, advance, paid_until: Cell::new(Instant::now()) }
     }
 
-    /// Completes what an interrupted run has begun, and takes the wanted layers. The last one ends after this call began.
+    /// Completes what an interrupted run has begun, and takes the wanted backups. The last one ends after this call
+    /// began.
     ///
     /// # Errors
     /// The cluster or the storage has failed. What was stored before stays as it is.
@@ -123,10 +124,10 @@ impl<'a, C: Cluster> Worker<'a, C> {
         }
     }
 
-    /// Returns the cluster, its layers in the place, and its bookmarks for the place.
+    /// Returns the cluster, its backups in the destination, and its bookmarks for the destination.
     async fn look(&self) -> Result<(About, Catalog, Slot), Error> {
         let about = self.cluster.about().await?;
-        // Read after the bookmarks, so that it has the layers which they name.
+        // Read after the bookmarks, so that it has the backups which they name.
         let mut catalog = self.storage.catalog(Some(&about.cluster_id)).await?;
         let slot = Slot::of(&about, self.storage, &mut catalog).await?;
         Ok((about, catalog, slot))
@@ -134,11 +135,11 @@ impl<'a, C: Cluster> Worker<'a, C> {
 
     async fn attempt(&self, wanted: Wanted, report: &mut Report) -> Result<(), Error> {
         let (about, mut catalog, slot) = self.look().await?;
-        self.check_place(&about, &catalog).await?;
+        self.check_destination(&about, &catalog).await?;
         report.has_neighbours = slot.changes.id == 0 && slot.has_neighbours(&about, self.storage.name());
         let Slot { changes: mut mark, base } = slot;
         if let Some(newest) =
-            catalog.layers.last().filter(|_| planted(Mutant::ParentFromPlace) && mark.id > 0)
+            catalog.backups.last().filter(|_| planted(Mutant::ParentFromDestination) && mark.id > 0)
         {
             mark = mark.after(&self.storage.manifest_of(newest).await?);
         }
@@ -151,14 +152,14 @@ impl<'a, C: Cluster> Worker<'a, C> {
             return self.cluster.remove_bookmark(base.id).await;
         }
         if !catalog.can_restore(self.storage, &about.cluster_id, &mark.layer, mark.timestamp).await? {
-            let (base, layer) = self.base(&about, base, None, report).await?;
-            report.gap = report.gap.or(gap_before(&catalog, &layer));
-            let mark = self.moved(mark, &layer).await?;
+            let (base, backup) = self.base(&about, base, None, report).await?;
+            report.gap = report.gap.or(gap_before(&catalog, &backup));
+            let mark = self.moved(mark, &backup).await?;
             self.cluster.remove_bookmark(base.id).await?;
             return if is_resumed { self.changes(&about, mark, report).await.map(drop) } else { Ok(()) };
         }
         let mark = self.changes(&about, mark, report).await?;
-        let is_stored = |next: &Part| catalog.layers.iter().any(|layer| layer.id == next.layer);
+        let is_stored = |next: &Part| catalog.backups.iter().any(|backup| backup.id == next.layer);
         if wanted == Wanted::Base {
             let next = base.next.clone().filter(|next| !is_stored(next));
             let (base, _) = self.base(&about, Mark { next, ..base }, Some(&mark), report).await?;
@@ -169,14 +170,14 @@ impl<'a, C: Cluster> Worker<'a, C> {
         Ok(())
     }
 
-    /// Returns a new layer that ends at the present. Its etcd revision is not known yet.
+    /// Returns a new backup that ends at the present. Its etcd revision is not known yet.
     async fn present(&self) -> Result<Part, Error> {
         let Time(wall_millis) = self.cluster.wall_time();
         Ok(Part { layer: random_id(), wall_millis, timestamp: self.cluster.begin().await?, etcd_revision: 0 })
     }
 
-    /// Fails unless the cluster confirms the time of a new layer, which was read after `begun`. Restores and retention
-    /// rely on it. The layer's timestamp is no help: it can run ahead, and an idle cluster gives an old one.
+    /// Fails unless the cluster confirms the time of a new backup, which was read after `begun`. Restores and retention
+    /// rely on it. The backup's timestamp is no help: it can run ahead, and an idle cluster gives an old one.
     async fn check_time(&self, next: &Part, begun: Instant) -> Result<(), Error> {
         let Some(cluster) = self.cluster.about().await?.time else { return Ok(()) };
         // Not by a second reading, because the clock may have been corrected since.
@@ -199,22 +200,24 @@ impl<'a, C: Cluster> Worker<'a, C> {
         let next = match mark.next.clone() {
             Some(next) => next,
             None => {
-                let next =
-                    match report.layers.last().filter(|last| parent.is_some_and(|of| of.layer == last.layer))
-                    {
-                        Some(last) => Part { layer: random_id(), ..end_of(last) },
-                        None => self.next_layer().await?,
-                    };
-                let layer = parent.filter(|of| of.timestamp == next.timestamp).map_or("", |of| &of.layer);
-                mark = Mark { next: Some(next.clone()), ..mark.at(layer, next.timestamp) }
+                let next = match report
+                    .backups
+                    .last()
+                    .filter(|last| parent.is_some_and(|of| of.layer == last.layer))
+                {
+                    Some(last) => Part { layer: random_id(), ..end_of(last) },
+                    None => self.next_backup().await?,
+                };
+                let backup = parent.filter(|of| of.timestamp == next.timestamp).map_or("", |of| &of.layer);
+                mark = Mark { next: Some(next.clone()), ..mark.at(backup, next.timestamp) }
                     .store(self.cluster)
                     .await?;
                 next
             }
         };
-        let layer = self.complete(self.manifest(about, &mark.layer, None, &next), &mark).await?;
-        report.layers.push(layer.clone());
-        Ok((mark, layer))
+        let backup = self.complete(self.manifest(about, &mark.layer, None, &next), &mark).await?;
+        report.backups.push(backup.clone());
+        Ok((mark, backup))
     }
 
     /// Completes the changes that `mark` announces, and then those up to the present. Returns it at their end.
@@ -224,37 +227,37 @@ impl<'a, C: Cluster> Worker<'a, C> {
             let next = match announced.clone() {
                 Some(next) => next,
                 None => {
-                    let next = self.next_layer().await?;
+                    let next = self.next_backup().await?;
                     let timestamp = if planted(Mutant::StartNotHeld) { next.timestamp } else { after };
                     mark = Mark { next: Some(next.clone()), timestamp, ..mark }.store(self.cluster).await?;
                     next
                 }
             };
-            let layer = self.manifest(about, &mark.layer, Some(after), &next);
+            let backup = self.manifest(about, &mark.layer, Some(after), &next);
             if planted(Mutant::BookmarkMovesEarly) {
-                mark = self.moved(mark, &layer).await?;
+                mark = self.moved(mark, &backup).await?;
             }
-            let layer = self.complete(layer, &mark).await?;
-            mark = self.moved(mark, &layer).await?;
-            let is_last = announced.is_none() && !has_lost_etcd(&layer);
-            report.layers.push(layer);
+            let backup = self.complete(backup, &mark).await?;
+            mark = self.moved(mark, &backup).await?;
+            let is_last = announced.is_none() && !has_lost_etcd(&backup);
+            report.backups.push(backup);
             if is_last {
                 return Ok(mark);
             }
         }
     }
 
-    /// Moves the bookmark to the end of a stored layer. If it has ended meanwhile, it is set anew.
-    async fn moved(&self, mark: Mark, layer: &Manifest) -> Result<Mark, Error> {
+    /// Moves the bookmark to the end of a stored backup. If it has ended meanwhile, it is set anew.
+    async fn moved(&self, mark: Mark, backup: &Manifest) -> Result<Mark, Error> {
         let current = mark.current(self.cluster).await?;
-        if current.layer == layer.layer && current.next.is_none() {
+        if current.layer == backup.layer && current.next.is_none() {
             return Ok(current);
         }
         let id = if current.id == 0 { 0 } else { mark.id };
-        Mark { id, ..mark.after(layer) }.store(self.cluster).await
+        Mark { id, ..mark.after(backup) }.store(self.cluster).await
     }
 
-    /// Returns the manifest of a layer, without its spans.
+    /// Returns the manifest of a backup, without its spans.
     fn manifest(&self, about: &About, parent: &str, after: Option<u64>, next: &Part) -> Manifest {
         let Layout { replication, merges, split_keys, rules, .. } = about.layout.clone();
         Manifest {
@@ -273,7 +276,7 @@ impl<'a, C: Cluster> Worker<'a, C> {
     }
 }
 
-/// Returns the times between the earlier layers and a base that does not go on from them.
+/// Returns the times between the earlier backups and a base that does not go on from them.
 fn gap_before(catalog: &Catalog, base: &Manifest) -> Option<(Time, Time)> {
     let ends = catalog.branches().into_iter().filter_map(|branch| Some(branch.intervals().pop()?.1));
     ends.filter(|end| end.0 < base.wall_millis).max().map(|end| (end, Time(base.wall_millis)))

@@ -1,5 +1,6 @@
-//! Finds the bookmarks that belong to a place. Its name is not enough, because two servers may have the same path. So
-//! each name has a few slots, and a place owns the slot whose bookmark names a layer that the place has.
+//! Finds the bookmarks that belong to a destination. Its name is not enough, because two servers may have the same
+//! path. So each name has a few slots, and a destination owns the slot whose bookmark names a backup that the
+//! destination has.
 
 use super::About;
 use super::marks::Mark;
@@ -8,27 +9,28 @@ use crate::parts::Points;
 use crate::storage::Storage;
 use crate::{Catalog, Error};
 
-/// So many places can have the same name. A place that loses its layers again and again must not use up all holds.
+/// So many destinations can have the same name. A destination that loses its backups again and again must not use up
+/// all holds.
 const SLOTS: usize = 8;
 
-/// The bookmarks of one place. The cluster may have either, both, or none.
+/// The bookmarks of one destination. The cluster may have either, both, or none.
 #[derive(Clone)]
 pub(super) struct Slot {
-    /// Stands at the end of the last layer.
+    /// Stands at the end of the last backup.
     pub(super) changes: Mark,
     /// Stands at a base that is being written.
     pub(super) base: Mark,
 }
 
 impl Slot {
-    fn all(about: &About, place: &str) -> [Self; SLOTS] {
+    fn all(about: &About, destination: &str) -> [Self; SLOTS] {
         std::array::from_fn(|at| {
-            let name = if at == 0 { place.to_owned() } else { format!("{place} ({})", at + 1) };
+            let name = if at == 0 { destination.to_owned() } else { format!("{destination} ({})", at + 1) };
             Self { base: Mark::find(about, format!("{name} (base)")), changes: Mark::find(about, name) }
         })
     }
 
-    /// Returns the slot that a place owns, if there is one. `catalog` must have been read after `about`.
+    /// Returns the slot that a destination owns, if there is one. `catalog` must have been read after `about`.
     async fn owned(about: &About, storage: &Storage, catalog: &mut Catalog) -> Result<Option<Self>, Error> {
         let slots = Self::all(about, storage.name());
         let ends = slots.iter().map(|slot| slot.changes.timestamp).collect();
@@ -40,7 +42,8 @@ impl Slot {
         Ok(slots.iter().find(goes_on).or_else(|| slots.iter().find(has_begun)).cloned())
     }
 
-    /// Returns the slot that a place owns, or else the first free one, or else the one that was used least recently.
+    /// Returns the slot that a destination owns, or else the first free one, or else the one that was used least
+    /// recently.
     pub(super) async fn of(about: &About, storage: &Storage, catalog: &mut Catalog) -> Result<Self, Error> {
         let [first, others @ ..] = Self::all(about, storage.name());
         // An id is the time at which the bookmark was set, or 0.
@@ -50,9 +53,11 @@ impl Slot {
             .unwrap_or_else(|| others.into_iter().fold(first, older)))
     }
 
-    /// Returns whether another place with the same name has a bookmark.
-    pub(super) fn has_neighbours(&self, about: &About, place: &str) -> bool {
-        Self::all(about, place).iter().any(|of| of.changes.id > 0 && of.changes.name != self.changes.name)
+    /// Returns whether another destination with the same name has a bookmark.
+    pub(super) fn has_neighbours(&self, about: &About, destination: &str) -> bool {
+        Self::all(about, destination)
+            .iter()
+            .any(|of| of.changes.id > 0 && of.changes.name != self.changes.name)
     }
 
     fn ids(&self) -> Vec<u64> {
@@ -60,19 +65,20 @@ impl Slot {
     }
 }
 
-/// Returns the ids of the bookmarks of each place with this name.
+/// Returns the ids of the bookmarks of each destination with this name.
 #[must_use]
-pub fn bookmarks_named(about: &About, place: &str) -> Vec<Vec<u64>> {
-    Slot::all(about, place).iter().map(Slot::ids).filter(|ids| !ids.is_empty()).collect()
+pub fn bookmarks_named(about: &About, destination: &str) -> Vec<Vec<u64>> {
+    Slot::all(about, destination).iter().map(Slot::ids).filter(|ids| !ids.is_empty()).collect()
 }
 
-/// Returns the ids of the bookmarks that belong to a place, or `None` if it has no layer of the cluster to tell them by.
+/// Returns the ids of the bookmarks that belong to a destination, or `None` if it has no backup of the cluster to tell
+/// them by.
 ///
 /// # Errors
 /// The storage does not answer.
 pub async fn bookmarks_of(about: &About, storage: &Storage) -> Result<Option<Vec<u64>>, Error> {
     let mut catalog = storage.catalog(Some(&about.cluster_id)).await?;
     let ids = Slot::owned(about, storage, &mut catalog).await?.map(|slot| slot.ids());
-    let has_layers = !catalog.layers.is_empty() || !catalog.unreadable.is_empty();
-    Ok(ids.or(has_layers.then(Vec::new)))
+    let has_backups = !catalog.backups.is_empty() || !catalog.unreadable.is_empty();
+    Ok(ids.or(has_backups.then(Vec::new)))
 }

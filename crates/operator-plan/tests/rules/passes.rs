@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use operator_plan::{
-    Action, Answer, Candidate, Change, Claiming, ClusterId, Contests, Doubt, Failure, LeaderView, Lease,
-    Look, Memory, News, NodeId, Observed, Pass, Recorded, Retention, Step, Uid, Version, is_from, plan,
+    Action, Candidate, Change, Claiming, ClusterId, Contests, Failure, LeaderView, Lease, Memory, News,
+    NodeId, NodeObservations, Observed, Pass, Precondition, Recorded, Retention, StatusResponse, Step, Uid,
+    Version, is_from, plan,
 };
 
 use crate::common::{STEPS, at_rest};
@@ -15,18 +16,18 @@ fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Returns the answers of all nodes.
-fn answers(observed: &Observed) -> BTreeMap<NodeId, Option<Answer>> {
+/// Returns the responses of all nodes.
+fn answers(observed: &Observed) -> BTreeMap<NodeId, Option<StatusResponse>> {
     let leader = observed.leader.as_ref();
-    let answer = |(node, objects): (&NodeId, &operator_plan::MemberObjects)| {
+    let response = |(node, objects): (&NodeId, &operator_plan::MemberObjects)| {
         let leads = leader.filter(|view| view.leader == *node).cloned();
-        (*node, objects.report.clone().map(|report| Answer { report, leads }))
+        (*node, objects.report.clone().map(|report| StatusResponse { report, leads }))
     };
-    observed.objects.iter().map(answer).collect()
+    observed.objects.iter().map(response).collect()
 }
 
-fn look(observed: &Observed, memory: &mut Memory, at: u64) -> Look {
-    Look::new(answers(observed), observed.recorded.cluster_id.as_ref(), memory, seconds(at))
+fn look(observed: &Observed, memory: &mut Memory, at: u64) -> NodeObservations {
+    NodeObservations::new(answers(observed), observed.recorded.cluster_id.as_ref(), memory, seconds(at))
 }
 
 /// Returns the input of a plan after a look at the same cluster.
@@ -95,21 +96,21 @@ fn the_leader_of_the_latest_term_of_this_cluster_is_believed() {
     let view = observed.leader.clone().unwrap();
     let mut answers = answers(&observed);
     let mut lead = |node, term, cluster: Option<&str>| {
-        let answer = answers.get_mut(&NodeId(node)).unwrap().as_mut().unwrap();
-        answer.leads = Some(LeaderView { leader: NodeId(node), term, ..view.clone() });
+        let response = answers.get_mut(&NodeId(node)).unwrap().as_mut().unwrap();
+        response.leads = Some(LeaderView { leader: NodeId(node), term, ..view.clone() });
         if let Some(cluster) = cluster {
-            answer.report.cluster_id = Some(ClusterId(cluster.to_owned()));
+            response.report.cluster_id = Some(ClusterId(cluster.to_owned()));
         }
     };
     lead(1, 4, None);
     lead(2, 5, None);
     lead(3, 9, Some("another"));
-    let leader = |id| Look::new(answers.clone(), id, &mut Memory::default(), seconds(0)).leader;
+    let leader = |id| NodeObservations::new(answers.clone(), id, &mut Memory::default(), seconds(0)).leader;
     assert_eq!(leader(observed.recorded.cluster_id.as_ref()), Some(NodeId(2)));
     assert_eq!(leader(None), None);
 }
 
-/// If a node does not report its address, its answer also counts for a member whose deleted pod had the address
+/// If a node does not report its address, its response also counts for a member whose deleted pod had the address
 /// before.
 #[test]
 fn a_leader_is_believed_at_whatever_address_it_answers() {
@@ -124,8 +125,12 @@ fn a_leader_is_believed_at_whatever_address_it_answers() {
         if !at_own_address {
             answers.insert(view.leader, None);
         }
-        let look =
-            Look::new(answers, observed.recorded.cluster_id.as_ref(), &mut Memory::default(), seconds(0));
+        let look = NodeObservations::new(
+            answers,
+            observed.recorded.cluster_id.as_ref(),
+            &mut Memory::default(),
+            seconds(0),
+        );
         assert_eq!(look.leader, Some(view.leader), "at its own address as well: {at_own_address}");
         let seen = look.observed(observed.spec.clone(), observed.recorded.clone(), observed.objects.clone());
         assert_eq!(recorded(&seen).voters, [1, 2, 3].map(NodeId));
@@ -281,11 +286,11 @@ fn only_a_refused_action_is_remembered_as_refused() {
 #[test]
 fn claims_are_confirmed_before_a_cluster_begins_and_a_member_goes() {
     let observed = at_rest(3).observe();
-    assert_eq!(observed.doubts(&Action::RecordClusterId), [Doubt::Claims]);
+    assert_eq!(observed.preconditions(&Action::RecordClusterId), [Precondition::Claims]);
     let changes = vec![Change::Promote(NodeId(1)), Change::Remove(NodeId(3))];
     let planned_on = observed.recorded.configuration_at;
     let removal = Action::ChangeMembers { planned_on, changes, gone: false };
-    assert_eq!(observed.doubts(&removal), [Doubt::Claim(NodeId(3))]);
+    assert_eq!(observed.preconditions(&removal), [Precondition::Claim(NodeId(3))]);
 
     let listed = observed.objects[&NodeId(3)].claim.as_ref().unwrap().uid.clone();
     assert!(observed.has_claim(NodeId(3), Some(&listed)) && observed.has_claim(NodeId(4), None));
@@ -299,9 +304,9 @@ fn pods_are_confirmed_before_one_is_deleted() {
     let node = NodeId(2);
     let uid = observed.objects[&node].pod.as_ref().unwrap().uid.clone();
     let restart = Action::DeletePod { node, uid };
-    assert_eq!(observed.doubts(&restart), [Doubt::Leader(node), Doubt::Pods(node)]);
+    assert_eq!(observed.preconditions(&restart), [Precondition::Leader(node), Precondition::Pods(node)]);
     let unled = Observed { leader: None, ..observed.clone() };
-    assert_eq!(unled.doubts(&restart), [Doubt::Pods(node)], "there is nobody to ask");
+    assert_eq!(unled.preconditions(&restart), [Precondition::Pods(node)], "there is nobody to ask");
 
     let pods = observed.objects.iter().map(|(node, objects)| {
         let pod = objects.pod.as_ref().unwrap();

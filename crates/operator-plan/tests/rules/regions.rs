@@ -82,7 +82,7 @@ fn zones_decide_within_a_region() {
 fn the_members_of_a_restore_are_spread_too() {
     let mut world = asked_for(4, "abc");
     world.perform(&Action::RecordClusterId).unwrap();
-    world.recorded.founding.restores_into = [1, 2, 3, 4].map(NodeId).into();
+    world.recorded.recovery.restores_into = [1, 2, 3, 4].map(NodeId).into();
     for _ in 0..8 {
         world.perform(&plan(&world.observe()).action.unwrap()).unwrap();
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use operator_plan::{
-    Claim, Look, Memory, NodeId, Observed, Owners, Pass, Retention, Uid, Version, Volume, VolumeSize,
+    Claim, Memory, NodeId, NodeObservations, Observed, Owners, Pass, Retention, Uid, Version, Volume,
+    VolumeSize,
 };
 
 use crate::common::at_rest;
@@ -96,7 +97,8 @@ fn the_status_explains_a_refused_size() {
     let size = |wanted| {
         let Observed { spec, recorded, objects, .. } = cluster(wanted, 20);
         let answers = BTreeMap::from([(NODE, None)]);
-        let look = Look::new(answers, recorded.cluster_id.as_ref(), &mut memory.clone(), seconds(1));
+        let look =
+            NodeObservations::new(answers, recorded.cluster_id.as_ref(), &mut memory.clone(), seconds(1));
         let claim = look.observed(spec, recorded, objects).objects.remove(&NODE).unwrap().claim.unwrap();
         (claim.size, claim.not_grown)
     };

@@ -170,7 +170,7 @@ impl Assessment {
     /// # Errors
     /// The surveys allow no valid plan.
     pub fn plan(&self, beginning: &Beginning, accepted: &str) -> Result<FoundingPlan, InvalidPlan> {
-        let founders = self.voting_founders();
+        let founders = self.members_with_votes();
         let mut layout = self.cluster.layout.clone().unwrap_or_default();
         let survives = |node| founders.iter().any(|founder| founder.node == node);
         layout.sites.retain(|site| survives(site.node));
@@ -223,7 +223,7 @@ impl Assessment {
 
     /// Returns the survivors, with as many voters as before if there are enough. By default, ranges have as many
     /// copies, so fewer voters would make the cluster drop some. New voters are spread over the regions.
-    fn voting_founders(&self) -> Vec<Founder> {
+    fn members_with_votes(&self) -> Vec<Founder> {
         let role = |node| self.cluster.members.iter().find(|of| of.node == node).map(|of| of.role());
         let voters = self.cluster.members.iter().filter(|of| of.role() == MemberRole::Voter).count();
         let regions = self.cluster.layout.as_ref().map_or(&[][..], |layout| &layout.regions);
@@ -284,7 +284,9 @@ mod tests {
                 committed: BTreeMap::new(),
                 spans: Vec::new(),
             };
-            Vec::from_iter(assessment.voting_founders().into_iter().filter(|of| of.voter).map(|of| of.node))
+            Vec::from_iter(
+                assessment.members_with_votes().into_iter().filter(|of| of.voter).map(|of| of.node),
+            )
         };
         assert_eq!(voters(&[]), [1, 4, 5]);
         assert_eq!(voters(&["eu", "us", "ap", "eu", "us", "us", "ap"]), [1, 5, 7]);

@@ -16,7 +16,8 @@ pub(super) const OLDER_KEYS: [&str; 2] = ["RSA PRIVATE KEY", "EC PRIVATE KEY"];
 const SUPPORTED_KEYS: &str = "ECDSA P-256 or P-384, Ed25519, or RSA with 2048, 3072 or 4096 bits";
 
 /// Removes what programs add to a file and parsers stumble over: indentation, byte order marks and other line endings.
-/// PEM only has ASCII, so dropping all other bytes also decodes UTF-16, and files that were joined from several encodings.
+/// PEM only has ASCII, so dropping all other bytes also decodes UTF-16, and files that were joined from several
+/// encodings.
 #[must_use]
 pub fn tidy(file: &[u8]) -> String {
     let ascii = file.iter().filter(|byte| matches!(byte, b'\n' | b'\r' | b' '..=b'~'));

@@ -1,11 +1,11 @@
-//! What operators observe: the answers of nodes, and the listed objects as input of the planner.
+//! What operators observe: the responses of nodes, and the listed objects as input of the planner.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use operator_plan::{
-    Answer, ClusterId, DiskId, LeaderView, Look, MemberObjects, MemberView, NodeId, Observed, Position,
-    Report, ReportedState, Role, Site,
+    ClusterId, DiskId, LeaderView, MemberObjects, MemberView, NodeId, NodeObservations, Observed, Position,
+    Report, ReportedState, Role, Site, StatusResponse,
 };
 use raft::{MemberRole, RoleKind};
 use store::command::layout::{Drain, Layout};
@@ -32,8 +32,8 @@ impl World {
         nanos * 1_000 / self.election()
     }
 
-    /// Returns the answer of a member's node to a status request. `None` if it does not answer.
-    pub(super) fn answer(&self, of: NodeId) -> Option<Answer> {
+    /// Returns the response of a member's node to a status request. `None` if it does not answer.
+    pub(super) fn response(&self, of: NodeId) -> Option<StatusResponse> {
         let host = &self.nodes.hosts[*self.volumes.get(&of)?];
         if !host.up || host.paused {
             return None;
@@ -55,11 +55,14 @@ impl World {
                 ranges: None,
                 origin: None,
             };
-            return Some(Answer { report, leads: None });
+            return Some(StatusResponse { report, leads: None });
         };
         let status = store.status(host.now(self.now()));
         let leads = status.first.as_ref().filter(|replica| replica.raft.role == RoleKind::Leader);
-        Some(Answer { report: report(&status), leads: leads.map(|replica| self.view(replica, &status)) })
+        Some(StatusResponse {
+            report: report(&status),
+            leads: leads.map(|replica| self.view(replica, &status)),
+        })
     }
 
     fn view(&self, replica: &ReplicaStatus, status: &NodeStatus) -> LeaderView {
@@ -106,7 +109,7 @@ impl World {
     }
 
     /// Returns the input of a plan for this version of the KvCluster.
-    pub(super) fn observed(&self, run: &Run, look: &Look, cluster: &Cluster) -> Observed {
+    pub(super) fn observed(&self, run: &Run, look: &NodeObservations, cluster: &Cluster) -> Observed {
         let mut objects: BTreeMap<NodeId, MemberObjects> = BTreeMap::new();
         for (node, claim) in run.claims.iter() {
             objects.entry(*node).or_default().claim = Some(operator_plan::Claim {

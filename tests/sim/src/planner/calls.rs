@@ -8,14 +8,14 @@ use store::command::request::{Request, Token};
 use store::store::{AdminError, AdminRequest, AdminResponse};
 
 use super::coverage::Mark;
-use super::event::{Call, Event, NodeRequest, Process, Seen, Write};
+use super::event::{Call, Event, NodeRequest, ObjectVersion, Process, Write};
 use super::objects::{Claim, Kind, Set};
 use super::operator::uid;
 use super::world::{CLUSTER, Pending, World};
 use crate::kit::Violation;
 
 /// Returns the current version of an object if it is still the incarnation that was planned for.
-fn current<T: Clone>(kind: &Kind<T>, node: NodeId, planned: &Uid) -> Option<Seen> {
+fn current<T: Clone>(kind: &Kind<T>, node: NodeId, planned: &Uid) -> Option<ObjectVersion> {
     let stored = kind.get(node)?;
     planned.is_of(Some(&uid(stored.uid).0)).then_some((stored.uid, stored.version))
 }
@@ -142,7 +142,7 @@ impl World {
             let is_deletion = matches!(write, Write::DeleteClaim(..));
             let refused = Failure::Refused { why: "no permission, or over quota".to_owned(), is_deletion };
             let is_refusal = self.unavailable_until <= now && self.rng.coin();
-            self.reply(process, number, Err(if is_refusal { refused } else { Failure::Other }));
+            self.respond(process, number, Err(if is_refusal { refused } else { Failure::Other }));
             return Ok(());
         }
         let done = self.take_effect(&write)?;
@@ -151,13 +151,13 @@ impl World {
             format!("operator {} writes {write:?}: {result}", process.operator)
         });
         if !self.is_healing() && self.rng.per_mille(self.draw.unanswered) {
-            self.hit(Mark::AnswerLost);
-            self.reply(process, number, Err(Failure::Other));
+            self.hit(Mark::ResponseLost);
+            self.respond(process, number, Err(Failure::Other));
             return Ok(());
         }
         self.coverage.hit_if(!done, Mark::Conflict);
         let version = self.clusters.list()[&CLUSTER].version;
-        self.reply(process, number, if done { Ok(version) } else { Err(Failure::Race) });
+        self.respond(process, number, if done { Ok(version) } else { Err(Failure::Race) });
         Ok(())
     }
 
@@ -277,7 +277,7 @@ impl World {
         self.calls_in_flight -= 1;
         let running = host.filter(|host| self.nodes.hosts[*host].store.is_some());
         let Some(host) = running.filter(|_| !self.is_in_doubt(&call.request)) else {
-            self.reply(process, number, Err(Failure::Other));
+            self.respond(process, number, Err(Failure::Other));
             return Ok(());
         };
         self.check_pause(&call)?;
@@ -285,7 +285,7 @@ impl World {
             NodeRequest::Admin(request) => request,
             NodeRequest::Layout(change) => {
                 self.change_layout(host, change);
-                self.reply(process, number, Ok(0));
+                self.respond(process, number, Ok(0));
                 return Ok(());
             }
         };
@@ -321,14 +321,14 @@ impl World {
         self.in_doubt_until > self.now() && changes.iter().any(is_risky)
     }
 
-    /// Handles the answer of a node to a call.
+    /// Handles the response of a node to a call.
     pub(super) fn answered(
         &mut self,
         token: u64,
-        answer: Result<AdminResponse, AdminError>,
+        response: Result<AdminResponse, AdminError>,
     ) -> Result<(), Violation> {
         let Some(Pending { process, number, host }) = self.calls.remove(&token) else { return Ok(()) };
-        let result = match answer {
+        let result = match response {
             Ok(AdminResponse::Changed(result)) if result.committed == 0 && result.error.is_some() => {
                 Err(Failure::Race)
             }
@@ -341,10 +341,10 @@ impl World {
         };
         self.coverage.hit_if(result.is_err(), Mark::ChangeRefused);
         if !self.is_healing() && self.rng.per_mille(self.draw.unanswered) {
-            self.hit(Mark::AnswerLost);
+            self.hit(Mark::ResponseLost);
             return Ok(());
         }
-        self.reply(process, number, result);
+        self.respond(process, number, result);
         Ok(())
     }
 }
@@ -465,7 +465,7 @@ fn mark(action: &Action) -> Option<Mark> {
         Action::RecordRestore { .. }
         | Action::RecordRecovery(_)
         | Action::RecordRecoveryEnd
-        | Action::RecordFounded { .. }
+        | Action::RecordNewCluster { .. }
         | Action::CreateJob(_)
         | Action::DeleteJob { .. } => return None,
     })

@@ -27,7 +27,7 @@ marks! {
     CrashUnseen => "fault: operator crashes before it sees an answer",
     CallRefused => "fault: call refused",
     NotMaintained => "fault: Service cannot be maintained",
-    AnswerLost => "fault: call took effect, answer lost",
+    ResponseLost => "fault: call took effect, answer lost",
     StaleList => "path: outdated list used",
     Conflict => "path: write refused, object has changed",
     Outdated => "path: action dropped, object has changed",

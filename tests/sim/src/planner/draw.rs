@@ -27,7 +27,7 @@ pub struct Draw {
     pub regions: Vec<(u64, RegionEvent)>,
     /// Maximum number of changes by which a list lags behind.
     pub lag: u64,
-    /// Maximum delay of a request or an answer, in nanoseconds.
+    /// Maximum delay of a request or a response, in nanoseconds.
     pub delay: u64,
     /// How many of 1,000 calls are refused.
     pub refused: u64,
@@ -82,7 +82,7 @@ impl Draw {
                 retained_volumes: None,
                 replace_after_millis: None,
                 template: template(0, false),
-                founding: operator_plan::FoundingSpec::default(),
+                recovery: operator_plan::RecoverySpec::default(),
             },
             zones: of_layout.range(1, 3),
             regions: regions::draw(seed, &plan),

@@ -48,42 +48,42 @@ pub enum Step {
     Begin(u64),
     /// Requests the status of the node in a pod.
     Ask(NodeId),
-    /// Plans, based on the answers that have arrived.
+    /// Plans, based on the responses that have arrived.
     Plan,
     /// Continues the pass.
     Continue,
-    /// Receives the answer to the call with this number. After a write, it is the version of the KvCluster.
+    /// Receives the response to the call with this number. After a write, it is the version of the KvCluster.
     Response(u64, Result<u64, Failure>),
     /// Stops waiting for that answer.
     GiveUp(u64),
 }
 
 /// The uid and the version of an object.
-pub type Seen = (u64, u64);
+pub type ObjectVersion = (u64, u64);
 
 /// A write to the API server. Writes to an existing object are refused if it has changed since it was seen.
 #[derive(Clone, Debug)]
 pub enum Write {
     /// Updates the status. `None` overwrites any version.
-    Status(Option<Seen>, Box<Status>),
+    Status(Option<ObjectVersion>, Box<Status>),
     /// Creates a volume claim.
     CreateClaim(NodeId, Claim),
     /// Removes the mark of an unused volume.
-    MarkUsed(NodeId, Seen),
+    MarkUsed(NodeId, ObjectVersion),
     /// Requests another size for a volume, in bytes.
-    Resize(NodeId, Seen, u64),
+    Resize(NodeId, ObjectVersion, u64),
     /// Creates a StatefulSet with one pod.
     CreateSet(NodeId, Template),
     /// Sets the number of pods and the template of a StatefulSet.
-    ApplySet(NodeId, Seen, u32, Template),
+    ApplySet(NodeId, ObjectVersion, u32, Template),
     /// Marks a claim as the volume of a removed member.
-    MarkRemoved(NodeId, Seen),
+    MarkRemoved(NodeId, ObjectVersion),
     /// Deletes a pod.
-    DeletePod(NodeId, Seen),
+    DeletePod(NodeId, ObjectVersion),
     /// Deletes a StatefulSet and its pod.
-    DeleteSet(NodeId, Seen),
+    DeleteSet(NodeId, ObjectVersion),
     /// Deletes a volume claim.
-    DeleteClaim(NodeId, Seen),
+    DeleteClaim(NodeId, ObjectVersion),
 }
 
 /// A call to a node.

@@ -10,7 +10,7 @@ use super::world::World;
 use crate::kit::Violation;
 
 /// How long a ready node stays ready without a leader, in election timeouts.
-const PATIENCE: u64 = 10;
+const LEADERLESS_ELECTIONS: u64 = 10;
 
 impl World {
     /// Schedules the next step of the controllers for a member.
@@ -151,7 +151,7 @@ impl World {
             <= self.draw.nodes.settings.raft.caught_up_entries;
         match (status.leader, status.behind) {
             (Some(_), Some(behind)) => !behind && is_near && self.nodes.has_caught_up(host),
-            _ => was && self.rules.leaderless_for(self.now()) < self.election() * PATIENCE,
+            _ => was && self.rules.leaderless_for(self.now()) < self.election() * LEADERLESS_ELECTIONS,
         }
     }
 }

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use operator_plan::{
-    Answer, Candidate, Claiming, Doubt, Failure, Lease, Look, Memory, News, NodeId, Observed, Pass, Resize,
-    Uid, Version,
+    Candidate, Claiming, Failure, Lease, Memory, News, NodeId, NodeObservations, Observed, Pass,
+    Precondition, Resize, StatusResponse, Uid, Version,
 };
 
 use super::coverage::Mark;
@@ -60,8 +60,8 @@ pub struct Run {
     pub lost: BTreeSet<NodeId>,
     /// The member at whose address the leader answers.
     pub leader_at: Option<NodeId>,
-    answers: BTreeMap<NodeId, Answer>,
-    look: Option<Look>,
+    responses: BTreeMap<NodeId, StatusResponse>,
+    look: Option<NodeObservations>,
     pass: Option<Pass>,
     /// The number of the call that the pass is waiting for.
     awaited: Option<u64>,
@@ -244,7 +244,7 @@ impl World {
             Step::Ask(node) => self.ask(at, node),
             Step::Plan => self.plan(at),
             Step::Continue => self.continue_pass(at),
-            Step::Response(number, result) => self.on_reply(at, number, result),
+            Step::Response(number, result) => self.on_response(at, number, result),
             Step::GiveUp(number) => {
                 if self.waits_for(at, number) {
                     self.hit(Mark::GaveUp);
@@ -282,7 +282,7 @@ impl World {
             pods,
             lost: BTreeSet::new(),
             leader_at: None,
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             look: None,
             pass: None,
             awaited: None,
@@ -295,14 +295,14 @@ impl World {
     }
 
     fn ask(&mut self, at: usize, node: NodeId) {
-        let answer = self.answer_at(at, node);
-        if let (Some(answer), Some(run)) = (answer, &mut self.operators[at].run) {
-            run.answers.insert(node, answer);
+        let response = self.response_at(at, node);
+        if let (Some(response), Some(run)) = (response, &mut self.operators[at].run) {
+            run.responses.insert(node, response);
         }
     }
 
-    /// Returns the answer from the address that the pod of a member had when it was listed.
-    fn answer_at(&mut self, at: usize, node: NodeId) -> Option<Answer> {
+    /// Returns the response from the address that the pod of a member had when it was listed.
+    fn response_at(&mut self, at: usize, node: NodeId) -> Option<StatusResponse> {
         let is_lost = !self.is_healing() && self.rng.per_mille(self.draw.refused);
         let listed = self.operators[at].run.as_ref()?.pods.get(&node)?.uid;
         let pods = self.pods.list();
@@ -311,15 +311,15 @@ impl World {
         let other = self.rng.index(pods.len().max(1));
         let found = if is_there { Some(node) } else { pods.keys().nth(other).copied() }?;
         let is_own = operator_plan::is_from(&format!("m{found}"), &format!("m{node}"));
-        self.answer(found).filter(|_| is_own && !is_lost)
+        self.response(found).filter(|_| is_own && !is_lost)
     }
 
-    /// Plans, based on the answers that have arrived.
+    /// Plans, based on the responses that have arrived.
     fn plan(&mut self, at: usize) {
         let now = self.clock();
         let Some(mut run) = self.operators[at].run.take() else { return };
         let memory = &mut self.operators[at].memory;
-        for (node, claim) in run.claims.iter().filter(|(node, _)| !run.answers.contains_key(node)) {
+        for (node, claim) in run.claims.iter().filter(|(node, _)| !run.responses.contains_key(node)) {
             let is_lost = memory.known_lost(*node, now).unwrap_or_else(|| {
                 memory.learn_lost(*node, claim.object.is_on_lost_machine, now);
                 claim.object.is_on_lost_machine
@@ -329,9 +329,9 @@ impl World {
             }
         }
         let nodes = run.claims.keys().chain(run.sets.keys()).chain(run.pods.keys());
-        let answers = nodes.map(|node| (*node, run.answers.get(node).cloned())).collect();
+        let responses = nodes.map(|node| (*node, run.responses.get(node).cloned())).collect();
         let recorded = &run.cluster.object.status.recorded;
-        let look = Look::new(answers, recorded.cluster_id.as_ref(), memory, now);
+        let look = NodeObservations::new(responses, recorded.cluster_id.as_ref(), memory, now);
         run.leader_at = look.leader_at;
         let observed = self.observed(&run, &look, &run.cluster.object);
         self.coverage.hit_if(observed.leader.is_none(), Mark::Leaderless);
@@ -360,7 +360,7 @@ impl World {
         };
         match pass.next(memory, now) {
             operator_plan::Step::Read => self.read_again(at),
-            operator_plan::Step::Confirm(doubts) => self.confirm(at, &doubts),
+            operator_plan::Step::Confirm(preconditions) => self.confirm(at, &preconditions),
             operator_plan::Step::Maintain => self.maintain(at),
             operator_plan::Step::Record => self.record(at),
             operator_plan::Step::Act(action) => self.act(at, &action),
@@ -400,7 +400,7 @@ impl World {
         }
     }
 
-    /// Handles the answer to the request for another size of a volume.
+    /// Handles the response to the request for another size of a volume.
     fn resized(&mut self, at: usize, resize: Resize, result: Result<u64, Failure>) {
         let now = self.clock();
         let memory = &mut self.operators[at].memory;
@@ -433,13 +433,13 @@ impl World {
     }
 
     /// Looks up again what the next action depends on.
-    fn confirm(&mut self, at: usize, doubts: &[Doubt]) {
+    fn confirm(&mut self, at: usize, preconditions: &[Precondition]) {
         let Some(observed) = self.pass(at).map(|pass| pass.observed().clone()) else { return };
-        for doubt in doubts {
-            if self.unavailable_until > self.now() && !matches!(doubt, Doubt::Leader(_)) {
+        for precondition in preconditions {
+            if self.unavailable_until > self.now() && !matches!(precondition, Precondition::Leader(_)) {
                 return self.fail(at, Failure::Other, "the API server is unavailable");
             }
-            if !self.is_as_observed(at, &observed, *doubt) {
+            if !self.is_as_observed(at, &observed, *precondition) {
                 self.hit(Mark::NotConfirmed);
                 return self.fail(at, Failure::Race, "a precondition of the action no longer holds");
             }
@@ -447,21 +447,21 @@ impl World {
         self.schedule(at, 1, Step::Continue);
     }
 
-    fn is_as_observed(&mut self, at: usize, observed: &Observed, doubt: Doubt) -> bool {
-        match doubt {
-            Doubt::Claims => {
+    fn is_as_observed(&mut self, at: usize, observed: &Observed, precondition: Precondition) -> bool {
+        match precondition {
+            Precondition::Claims => {
                 let mut claims = self.claims.list().iter();
                 claims.all(|(node, claim)| observed.has_claim(*node, Some(&uid(claim.uid))))
             }
-            Doubt::Claim(node) => {
+            Precondition::Claim(node) => {
                 observed.has_claim(node, self.claims.get(node).map(|claim| uid(claim.uid)).as_ref())
             }
-            Doubt::Leader(node) => {
+            Precondition::Leader(node) => {
                 let leader = self.operators[at].run.as_ref().and_then(|run| run.leader_at);
-                let live = leader.and_then(|leader| self.answer_at(at, leader)?.leads);
+                let live = leader.and_then(|leader| self.response_at(at, leader)?.leads);
                 observed.still_leads(node, live.as_ref())
             }
-            Doubt::Pods(node) => {
+            Precondition::Pods(node) => {
                 let pods = self.pods.list().iter();
                 let live = pods.map(|(node, pod)| (*node, (uid(pod.uid), pod.object.deleting))).collect();
                 observed.lost_pod(node, &live).is_none()
@@ -499,8 +499,8 @@ impl World {
         self.send(at, Write::Status(over, Box::new(wanted)));
     }
 
-    /// Handles the answer to a call.
-    fn on_reply(&mut self, at: usize, number: u64, result: Result<u64, Failure>) {
+    /// Handles the response to a call.
+    fn on_response(&mut self, at: usize, number: u64, result: Result<u64, Failure>) {
         if !self.waits_for(at, number) || self.crashes(at, Mark::CrashUnseen) {
             return;
         }
@@ -553,7 +553,7 @@ impl World {
         self.issue(at, |process, number| Event::Write(process, number, write));
     }
 
-    /// Sends a call that changes something, if the lease is held, and waits for the answer.
+    /// Sends a call that changes something, if the lease is held, and waits for the response.
     pub(super) fn issue(&mut self, at: usize, event: impl FnOnce(Process, u64) -> Event) {
         if self.operators[at].held_until <= self.now() {
             self.hit(Mark::NotHeld);

@@ -24,7 +24,7 @@ pub const CLUSTER: NodeId = NodeId(0);
 /// A call that a node is processing.
 #[derive(Clone, Copy, Debug)]
 pub struct Pending {
-    /// The process that is waiting for the answer.
+    /// The process that is waiting for the response.
     pub process: Process,
     /// The number of the call in that process.
     pub number: u64,
@@ -205,8 +205,8 @@ impl World {
         }
         let Some(outside) = &mut self.nodes.outside else { return Ok(()) };
         let (answers, faults) = (std::mem::take(&mut outside.answers), std::mem::take(&mut outside.faults));
-        for (token, answer) in answers {
-            self.answered(token, answer)?;
+        for (token, response) in answers {
+            self.answered(token, response)?;
         }
         for (fault, pick) in faults {
             self.inject(fault, pick)?;
@@ -253,8 +253,8 @@ impl World {
         }
     }
 
-    /// Sends the answer to a call back to the process that made it.
-    pub(super) fn reply(&mut self, process: Process, number: u64, result: Result<u64, Failure>) {
+    /// Sends the response to a call back to the process that made it.
+    pub(super) fn respond(&mut self, process: Process, number: u64, result: Result<u64, Failure>) {
         let delay = self.draw.delay;
         self.later(1, delay, Event::Step(process, Step::Response(number, result)));
     }

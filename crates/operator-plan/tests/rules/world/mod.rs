@@ -111,7 +111,7 @@ impl World {
                 retained_volumes: None,
                 replace_after_millis: None,
                 template: Template("1".to_owned()),
-                founding: operator_plan::FoundingSpec::default(),
+                recovery: operator_plan::RecoverySpec::default(),
             },
             recorded: Recorded::default(),
             remembered: Remembered::default(),

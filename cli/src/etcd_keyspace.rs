@@ -10,7 +10,7 @@ use proto::admin::v1::{
 };
 use tonic::{Code, Response, Status};
 
-use super::place::of_cluster;
+use crate::destination::of_cluster;
 
 /// The limit for a response. It has all leases, or at least one whole revision.
 const MESSAGE_BYTES: usize = 1 << 30;

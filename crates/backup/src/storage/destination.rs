@@ -30,7 +30,7 @@ const RETRIES: usize = 7;
 /// The mode of a folder that only its owner can enter.
 const PRIVATE: u32 = 0o700;
 
-/// How to reach a place.
+/// How to reach a destination.
 #[derive(Clone, Default)]
 pub struct Access {
     /// The variables of the environment.
@@ -41,8 +41,8 @@ pub struct Access {
     pub creates: bool,
 }
 
-/// A place that is open.
-pub(super) struct Place {
+/// A destination that is open.
+pub(super) struct Destination {
     pub(super) store: Arc<dyn ObjectStore>,
     /// Its name, in one spelling.
     pub(super) name: String,
@@ -50,16 +50,16 @@ pub(super) struct Place {
     pub(super) directory: Option<PathBuf>,
 }
 
-pub(super) fn open(place: &str, access: &Access) -> Result<Place, Error> {
-    let place = place.trim();
+pub(super) fn open(destination: &str, access: &Access) -> Result<Destination, Error> {
+    let destination = destination.trim();
     let wrong = || {
         Error::Setting(format!(
-            "{place:?} is not a place: use s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder"
+            "{destination:?} is not a destination: use s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder"
         ))
     };
-    let (scheme, rest) = match place.split_once(':') {
+    let (scheme, rest) = match destination.split_once(':') {
         Some((scheme, rest)) if !scheme.contains('/') => (scheme.to_lowercase(), rest.strip_prefix("//")),
-        _ => ("file".to_owned(), Some(place)),
+        _ => ("file".to_owned(), Some(destination)),
     };
     let rest = rest.filter(|rest| !rest.is_empty()).ok_or_else(wrong)?;
     if scheme == "file" {
@@ -77,10 +77,10 @@ pub(super) fn open(place: &str, access: &Access) -> Result<Place, Error> {
         _ => return Err(wrong()),
     };
     let name = format!("{scheme}://{bucket}/{path}").trim_end_matches('/').to_owned();
-    Ok(Place { store: Arc::new(PrefixStore::new(store, path)), name, directory: None })
+    Ok(Destination { store: Arc::new(PrefixStore::new(store, path)), name, directory: None })
 }
 
-fn folder(path: &str, creates: bool) -> Result<Place, Error> {
+fn folder(path: &str, creates: bool) -> Result<Destination, Error> {
     let unusable =
         |error: &dyn std::error::Error| Error::Setting(format!("the folder {path} cannot be used: {error}"));
     match creates.then(|| DirBuilder::new().mode(PRIVATE).create(path)) {
@@ -95,12 +95,12 @@ fn folder(path: &str, creates: bool) -> Result<Place, Error> {
     }
     let store = LocalFileSystem::new_with_prefix(&folder).map_err(|error| unusable(&error))?;
     let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
-    Ok(Place { store, name: folder.display().to_string(), directory: Some(folder) })
+    Ok(Destination { store, name: folder.display().to_string(), directory: Some(folder) })
 }
 
-/// Makes the folders of the clusters in a place private. An older kvctl has left them open to all users.
-fn close_to_others(place: &std::path::Path) {
-    for entry in std::fs::read_dir(place).into_iter().flatten().flatten() {
+/// Makes the folders of the clusters in a destination private. An older kvctl has left them open to all users.
+fn close_to_others(destination: &std::path::Path) {
+    for entry in std::fs::read_dir(destination).into_iter().flatten().flatten() {
         if entry.file_name().to_str().is_some_and(is_id) && entry.file_type().is_ok_and(|kind| kind.is_dir())
         {
             // It may belong to another user, and some file systems have no modes.
@@ -147,7 +147,7 @@ fn retries() -> RetryConfig {
 }
 
 fn built(store: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn ObjectStore>, Error> {
-    Ok(Arc::new(store.map_err(|error| Error::Setting(format!("the place cannot be used: {error}")))?))
+    Ok(Arc::new(store.map_err(|error| Error::Setting(format!("the destination cannot be used: {error}")))?))
 }
 
 fn s3(bucket: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error> {
@@ -186,19 +186,19 @@ fn azure(container: &str, access: &Access) -> Result<Arc<dyn ObjectStore>, Error
 mod tests {
     use super::*;
 
-    fn name(place: &str, variables: &[(&str, &str)]) -> Result<String, String> {
+    fn name(destination: &str, variables: &[(&str, &str)]) -> Result<String, String> {
         let variables =
             variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        open(place, &Access { variables, ..Access::default() })
-            .map(|place| place.name)
+        open(destination, &Access { variables, ..Access::default() })
+            .map(|destination| destination.name)
             .map_err(|error| error.to_string())
     }
 
     #[test]
-    fn a_place_has_one_name() {
+    fn a_destination_has_one_name() {
         let keys = [("AWS_ACCESS_KEY_ID", "id\n"), ("AWS_SECRET_ACCESS_KEY", "secret\r\n")];
-        for place in ["s3://bucket/kv", " S3://bucket/kv/\n"] {
-            assert_eq!(name(place, &keys).unwrap(), "s3://bucket/kv");
+        for destination in ["s3://bucket/kv", " S3://bucket/kv/\n"] {
+            assert_eq!(name(destination, &keys).unwrap(), "s3://bucket/kv");
         }
         let keys = [("AZURE_STORAGE_ACCOUNT_NAME", "account"), ("AZURE_STORAGE_ACCOUNT_KEY", "a2V5")];
         assert_eq!(name("az://container", &keys).unwrap(), "az://container");
@@ -207,10 +207,10 @@ mod tests {
 
     #[test]
     fn a_misspelt_url_is_not_taken_for_a_folder() {
-        for place in
+        for destination in
             ["", "s3:/bucket", "s3:bucket", "s3://", "s3:///kv", "https://example.org/kv", "s3://b/../kv"]
         {
-            assert!(name(place, &[]).unwrap_err().contains("is not a place"), "{place}");
+            assert!(name(destination, &[]).unwrap_err().contains("is not a destination"), "{destination}");
         }
     }
 
@@ -231,8 +231,8 @@ mod tests {
 
     #[test]
     fn the_credentials_of_the_machine_are_no_fallback() {
-        for place in ["s3://bucket", "gs://bucket", "az://container"] {
-            let error = name(place, &[("AWS_ACCESS_KEY_ID", " ")]).unwrap_err();
+        for destination in ["s3://bucket", "gs://bucket", "az://container"] {
+            let error = name(destination, &[("AWS_ACCESS_KEY_ID", " ")]).unwrap_err();
             assert!(error.contains("--machine-credentials"), "{error}");
         }
     }

@@ -6,17 +6,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::id_rule;
-use super::place::Place;
+use super::destination::Destination;
 
 /// The backup that a new cluster starts from.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreFrom {
     /// The bucket with the backup.
-    pub place: Place,
+    pub place: Destination,
 
-    /// Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
-    /// disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+    /// Starts empty if the destination has no backup of this cluster yet, so that one manifest suits the first day and a
+    /// disaster. A destination that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub if_exists: bool,
 
@@ -32,18 +32,19 @@ pub struct RestoreFrom {
     )]
     pub at: Option<String>,
 
-    /// The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
-    /// default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
+    /// The cluster that was backed up, if the destination has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+    /// default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared
+    /// destination.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub cluster: Option<String>,
 
-    /// Takes only this layer and those that lead to it, to choose at a fork.
+    /// Takes only this backup and those that lead to it, to choose at a fork.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 32, max = 32))]
     pub layer: Option<String>,
 
-    /// Damaged layers to leave out.
+    /// Damaged backups to leave out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 32, max = 32)))]
     pub without: Vec<String>,
@@ -63,13 +64,13 @@ pub struct RestoreFrom {
 }
 
 impl RestoreFrom {
-    /// Whether the cluster starts empty if the place has no backup of it.
+    /// Whether the cluster starts empty if the destination has no backup of it.
     #[must_use]
     pub fn may_find_nothing(&self) -> bool {
         self.if_exists && self.is_latest()
     }
 
-    /// Whether it asks for the latest state of the cluster with this name, or of the whole place.
+    /// Whether it asks for the latest state of the cluster with this name, or of the whole destination.
     #[must_use]
     pub fn is_latest_of(&self, name: &str) -> bool {
         self.is_latest() && self.cluster.as_ref().is_none_or(|cluster| cluster == name)
@@ -87,13 +88,13 @@ pub struct RestoreStatus {
     /// The members that it was loaded into.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<u64>,
-    /// Whether the cluster has started empty, because the place had no backup of it.
+    /// Whether the cluster has started empty, because the destination had no backup of it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub found_no_backup: bool,
     /// Id of the cluster that was backed up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_cluster_id: Option<String>,
-    /// The last layer of the chain.
+    /// The last backup of the chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layer: Option<String>,
     /// The timestamp of the restored state.

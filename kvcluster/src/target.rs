@@ -8,27 +8,27 @@ const FIRST_KEY: &[u8] = &[0];
 
 /// Determines the range that serves a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Place<'a> {
+pub(crate) enum Target<'a> {
     /// The range that has this key.
     At(&'a [u8]),
     /// The range that has the keys just below this one. If it is empty, the last range.
     Below(&'a [u8]),
 }
 
-impl<'a> Place<'a> {
-    /// Returns the place of a request, or `None` if it is about the cluster as a whole.
+impl<'a> Target<'a> {
+    /// Returns the target of a request, or `None` if it is about the cluster as a whole.
     pub(crate) fn of(request: &'a Request) -> Option<Self> {
         match request {
-            Request::Scan(scan) if scan.reverse => Some(Place::Below(&scan.end)),
-            _ => first_key(request).map(|key| Place::At(key)),
+            Request::Scan(scan) if scan.reverse => Some(Target::Below(&scan.end)),
+            _ => first_key(request).map(|key| Target::At(key)),
         }
     }
 
-    /// Returns true if this place lies among the keys from `start` on.
+    /// Returns true if this target lies among the keys from `start` on.
     pub(crate) fn is_from(self, start: &[u8]) -> bool {
         match self {
-            Place::At(key) => start <= key,
-            Place::Below(end) => end.is_empty() || start < end,
+            Target::At(key) => start <= key,
+            Target::Below(end) => end.is_empty() || start < end,
         }
     }
 }

@@ -10,64 +10,72 @@ use crate::ranges::{self, Ranges};
 use crate::security::Findings;
 use crate::volumes;
 
-/// The answer of a node to a status request.
+/// The response of a node to a status request.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct StatusResponse {
     /// What the node reports about itself.
     pub report: Report,
     /// The node's view of the members, if it leads.
     pub leads: Option<LeaderView>,
 }
 
-/// Whether an answer from a node that reports the address `said` comes from the member at `asked`. The IP address of a
+/// Whether a response from a node that reports the address `said` comes from the member at `asked`. The IP address of a
 /// deleted pod may already belong to another pod, so nodes report their address. Early versions do not.
 #[must_use]
 pub fn is_from(said: &str, asked: &str) -> bool {
     said.is_empty() || said == asked
 }
 
-/// The answers of one look at the nodes, combined with what is remembered of earlier looks.
+/// The responses of one look at the nodes, combined with what is remembered of earlier looks.
 #[derive(Clone, Debug)]
-pub struct Look {
+pub struct NodeObservations {
     /// The node that leads, as far as is known.
     pub leader: Option<NodeId>,
     /// The member at whose address the leader answers. An early version does not report its address, so this may be a
     /// member whose deleted pod had the address before.
     pub leader_at: Option<NodeId>,
-    answers: BTreeMap<NodeId, Option<Answer>>,
+    responses: BTreeMap<NodeId, Option<StatusResponse>>,
     cluster_id: Option<ClusterId>,
     view: Option<LeaderView>,
     leaderless: Duration,
     remembered: Remembered,
 }
 
-impl Look {
-    /// Creates a look at the cluster with this id. `answers` contains every member that has objects, whether or not its
+impl NodeObservations {
+    /// Creates a look at the cluster with this id. `responses` contains every member that has objects, whether or not its
     /// node answered.
     pub fn new(
-        answers: BTreeMap<NodeId, Option<Answer>>,
+        responses: BTreeMap<NodeId, Option<StatusResponse>>,
         cluster_id: Option<&ClusterId>,
         memory: &mut Memory,
         now: Duration,
     ) -> Self {
-        let leader_at = leader(&answers, cluster_id);
+        let leader_at = leader(&responses, cluster_id);
         // The view is the leader's own, no matter at whose address it answers.
-        let mut view = leader_at.and_then(|node| answers.get(&node)?.as_ref()?.leads.clone());
+        let mut view = leader_at.and_then(|node| responses.get(&node)?.as_ref()?.leads.clone());
         let leader = view.as_ref().map(|view| view.leader);
         for member in view.iter_mut().flat_map(|view| &mut view.members) {
             let by_leader = Duration::from_millis(member.silent_millis);
             member.silent_millis = millis(memory.silence(member.node, member.answers, by_leader, now));
         }
-        let unled = view.as_mut().map_or(0, |view| add_ranges(view, &answers, cluster_id, memory, now));
+        let unled = view.as_mut().map_or(0, |view| add_ranges(view, &responses, cluster_id, memory, now));
         memory.ranges_leaderless(unled > 0, now);
         #[cfg(feature = "mutant")]
         crate::mutant::age(&mut view, memory);
         let leaderless = memory.leaderless(view.is_some(), now);
         let is_member =
             |node| view.as_ref().is_some_and(|view| view.members.iter().any(|one| one.node == node));
-        memory.keep(|node| answers.contains_key(&node) || is_member(node));
+        memory.keep(|node| responses.contains_key(&node) || is_member(node));
         let cluster_id = cluster_id.cloned();
-        Self { leader, leader_at, answers, cluster_id, view, leaderless, remembered: memory.remembered(now) }
+        Self {
+            leader,
+            leader_at,
+            responses,
+            cluster_id,
+            view,
+            leaderless,
+            remembered: memory.remembered(now),
+        }
     }
 
     /// Returns the input of a plan for this spec and status. `objects` are the listed objects, by member.
@@ -79,10 +87,10 @@ impl Look {
         mut objects: BTreeMap<NodeId, MemberObjects>,
     ) -> Observed {
         for (node, member) in &mut objects {
-            let answer = self.answers.get(node).and_then(Option::as_ref);
-            member.report = answer.map(|answer| answer.report.clone());
+            let response = self.responses.get(node).and_then(Option::as_ref);
+            member.report = response.map(|response| response.report.clone());
             let Some(claim) = &mut member.claim else { continue };
-            if answer.is_some() {
+            if response.is_some() {
                 // The node runs on this volume, whatever is said about the machine.
                 claim.lost = false;
             }
@@ -90,7 +98,7 @@ impl Look {
         }
         // The status may have been read again since, and name the successor of the cluster that was looked at.
         let is_replaced =
-            recorded.founding.cluster_id.is_some() && recorded.founding.cluster_id != self.cluster_id;
+            recorded.recovery.cluster_id.is_some() && recorded.recovery.cluster_id != self.cluster_id;
         Observed {
             spec,
             recorded,
@@ -110,7 +118,7 @@ impl Look {
 /// the number of ranges without a leader.
 fn add_ranges(
     view: &mut LeaderView,
-    answers: &BTreeMap<NodeId, Option<Answer>>,
+    responses: &BTreeMap<NodeId, Option<StatusResponse>>,
     cluster_id: Option<&ClusterId>,
     memory: &mut Memory,
     now: Duration,
@@ -119,7 +127,7 @@ fn add_ranges(
         return 0;
     }
     let report = |node: NodeId| {
-        let report = &answers.get(&node)?.as_ref()?.report;
+        let report = &responses.get(&node)?.as_ref()?.report;
         (report.node == Some(node) && report.cluster_id.as_ref() == cluster_id).then_some(report)
     };
     for member in &mut view.members {
@@ -134,11 +142,14 @@ fn add_ranges(
 
 /// Returns the member at whose address the leader of this cluster answers. If several claim to, the one with the latest
 /// term does: the others do not know yet that they were deposed.
-fn leader(answers: &BTreeMap<NodeId, Option<Answer>>, cluster_id: Option<&ClusterId>) -> Option<NodeId> {
-    let leads = |answer: &Answer| {
-        let term = answer.leads.as_ref()?.term;
-        (cluster_id.is_some() && answer.report.cluster_id.as_ref() == cluster_id).then_some(term)
+fn leader(
+    responses: &BTreeMap<NodeId, Option<StatusResponse>>,
+    cluster_id: Option<&ClusterId>,
+) -> Option<NodeId> {
+    let leads = |response: &StatusResponse| {
+        let term = response.leads.as_ref()?.term;
+        (cluster_id.is_some() && response.report.cluster_id.as_ref() == cluster_id).then_some(term)
     };
-    let leaders = answers.iter().filter_map(|(node, answer)| Some((leads(answer.as_ref()?)?, *node)));
+    let leaders = responses.iter().filter_map(|(node, response)| Some((leads(response.as_ref()?)?, *node)));
     leaders.max().map(|(_, node)| node)
 }

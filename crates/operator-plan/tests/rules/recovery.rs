@@ -60,7 +60,7 @@ fn failing(refused: bool) -> JobState {
 }
 
 fn annotate(observed: &mut Observed, text: &str) {
-    observed.spec.founding.recover = Some(Request::parse(text));
+    observed.spec.recovery.recover = Some(Request::parse(text));
 }
 
 fn data_lost(observed: &Observed) -> String {
@@ -70,7 +70,7 @@ fn data_lost(observed: &Observed) -> String {
 /// Returns a new cluster whose Job has just begun to restore.
 fn restoring() -> Observed {
     let mut world = World::new(3);
-    world.spec.founding.restores = true;
+    world.spec.recovery.restores = true;
     for _ in 0..STEPS {
         world.goes_on();
         let mut observed = Observed { jobs: Some(Vec::new()), ..world.observe() };
@@ -121,7 +121,7 @@ fn a_restore_is_recorded_once_its_job_has_opened_all_nodes() {
     assert_eq!(pass(&mut observed), None);
     job(&mut observed).state = JobState::Done(None);
     assert_eq!(passes(&mut observed), ["record-founded", "delete-job"]);
-    assert_eq!(observed.recorded.founding.restored, restored);
+    assert_eq!(observed.recorded.recovery.restored, restored);
     assert_eq!(observed.recorded.id_of_nodes().unwrap().0, "new");
     assert_eq!(condition(&observed, Kind::RestoreFailed), Some((Truth::False, "Restored")));
 }
@@ -135,7 +135,7 @@ fn a_restore_is_recorded_if_a_volume_is_lost_after_the_opening() {
     report(&mut observed, 2).cluster_id = Some(ClusterId("new".to_owned()));
     assert_eq!(pass(&mut observed), None, "the Job has yet to open member 2");
     open(&mut observed, 2, Origin::default());
-    assert!(matches!(pass(&mut observed), Some(Action::RecordFounded { .. })));
+    assert!(matches!(pass(&mut observed), Some(Action::RecordNewCluster { .. })));
 }
 
 #[test]
@@ -148,9 +148,9 @@ fn a_failed_restore_never_starts_an_empty_cluster() {
     job(&mut observed).outdated = true;
     observed.spec.replicas = 5;
     assert_eq!(passes(&mut observed), ["delete-job", "create-job"], "a corrected spec is tried");
-    assert_eq!(observed.recorded.founding.restores_into, nodes(&[1, 2, 3]));
+    assert_eq!(observed.recorded.recovery.restores_into, nodes(&[1, 2, 3]));
 
-    observed.spec.founding.restores = false;
+    observed.spec.recovery.restores = false;
     assert_eq!(passes(&mut observed), ["delete-job"]);
     assert_eq!(condition(&observed, Kind::Stalled), Some((Truth::True, "DecisionNeeded")));
 }
@@ -158,13 +158,13 @@ fn a_failed_restore_never_starts_an_empty_cluster() {
 /// Returns a new cluster whose Job has just begun to look for a backup.
 fn probing() -> Observed {
     let mut observed = Observed { jobs: Some(Vec::new()), ..World::new(3).observe() };
-    (observed.spec.founding.restores, observed.spec.founding.if_exists) = (true, true);
+    (observed.spec.recovery.restores, observed.spec.recovery.if_exists) = (true, true);
     assert_eq!(passes(&mut observed), ["record-cluster-id", "create-job"]);
     observed
 }
 
 #[test]
-fn a_cluster_starts_empty_only_if_its_place_has_no_backup() {
+fn a_cluster_starts_empty_only_if_its_destination_has_no_backup() {
     let mut observed = probing();
     assert_eq!(plan(&Observed { jobs: None, ..observed.clone() }).action, None);
     job(&mut observed).state = failing(false);
@@ -174,7 +174,7 @@ fn a_cluster_starts_empty_only_if_its_place_has_no_backup() {
     job(&mut observed).state = JobState::Probed { found: false };
     assert_eq!(pass(&mut observed).unwrap().name(), "create-claim");
     job(&mut observed).outdated = true;
-    assert_eq!(passes(&mut observed), ["delete-job", "create-job"], "a corrected place is asked again");
+    assert_eq!(passes(&mut observed), ["delete-job", "create-job"], "a corrected destination is asked again");
 
     job(&mut observed).state = JobState::Probed { found: true };
     assert_eq!(pass(&mut observed), Some(Action::RecordRestore { nodes: nodes(&[1, 2, 3]) }));
@@ -209,14 +209,14 @@ fn a_cancelled_restore_releases_its_nodes_and_waits() {
     assert_eq!(passes(&mut observed), ["delete-job", "create-job"]);
     report(&mut observed, 2).state = ReportedState::Waiting;
     assert_eq!(passes(&mut observed), ["delete-job"]);
-    observed.spec.founding.recover = None;
+    observed.spec.recovery.recover = None;
     assert_eq!(passes(&mut observed), ["create-job"]);
 }
 
 #[test]
 fn a_backup_replaces_neither_a_cluster_nor_the_decision_on_its_volumes() {
     let mut observed = Observed { jobs: Some(Vec::new()), ..at_rest(3).observe() };
-    observed.spec.founding.restores = true;
+    observed.spec.recovery.restores = true;
     assert!(plan(&observed).settled);
     assert_eq!(condition(&observed, Kind::RestoreFailed), Some((Truth::False, "Ignored")));
 
@@ -277,7 +277,7 @@ fn a_recovery_that_has_opened_a_node_waits_for_the_silent_ones() {
     let mut silent = at_rest(3).observe().objects.remove(&NodeId(2)).unwrap();
     silent.report = None;
     observed.objects.insert(NodeId(2), silent);
-    observed.recorded.founding.applying.as_mut().unwrap().survivors = nodes(&[1, 2]);
+    observed.recorded.recovery.applying.as_mut().unwrap().survivors = nodes(&[1, 2]);
     annotate(&mut observed, "cancel");
     assert!(!passes(&mut observed).contains(&"record-recovery-end"));
     observed.objects.remove(&NodeId(2));
@@ -305,7 +305,7 @@ fn a_refused_recovery_needs_a_new_annotation() {
     observed.jobs = offering(0).jobs;
     assert_eq!(pass(&mut observed), None);
     assert!(data_lost(&observed).ends_with("remove the annotation first"));
-    observed.spec.founding.recover = None;
+    observed.spec.recovery.recover = None;
     assert_eq!(pass(&mut observed), None);
     annotate(&mut observed, HASH);
     assert_eq!(passes(&mut observed)[0], "record-recovery");
@@ -316,7 +316,7 @@ fn halted_nodes_are_not_abandoned_with_the_annotation() {
     let mut observed = applying();
     report(&mut observed, 1).state = ReportedState::Halted;
     job(&mut observed).state = failing(false);
-    observed.spec.founding.recover = None;
+    observed.spec.recovery.recover = None;
     assert_eq!(pass(&mut observed), None);
     annotate(&mut observed, "cancel");
     assert_eq!(passes(&mut observed), ["record-recovery-end", "delete-job", "create-job"]);
@@ -344,17 +344,19 @@ fn another_cluster_is_followed_only_if_it_replaces_this_one_or_was_adopted() {
 fn the_leader_of_a_replaced_cluster_is_not_believed() {
     let mut seen = at_rest(3).observe();
     let view = seen.leader.clone().unwrap();
-    let answer =
-        operator_plan::Answer { report: report(&mut seen, view.leader.0).clone(), leads: Some(view.clone()) };
-    let answers = [(view.leader, Some(answer))].into();
-    let look = operator_plan::Look::new(
+    let response = operator_plan::StatusResponse {
+        report: report(&mut seen, view.leader.0).clone(),
+        leads: Some(view.clone()),
+    };
+    let answers = [(view.leader, Some(response))].into();
+    let look = operator_plan::NodeObservations::new(
         answers,
         seen.recorded.id_of_nodes(),
         &mut Memory::default(),
         Duration::ZERO,
     );
     assert!(look.observed(seen.spec.clone(), seen.recorded.clone(), seen.objects.clone()).leader.is_some());
-    seen.recorded.founding.cluster_id = Some(ClusterId("new".to_owned()));
+    seen.recorded.recovery.cluster_id = Some(ClusterId("new".to_owned()));
     assert!(look.observed(seen.spec, seen.recorded, seen.objects).leader.is_none());
 }
 

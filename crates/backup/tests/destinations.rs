@@ -1,4 +1,4 @@
-//! Places that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
+//! Destinations that two copies of a cluster write to, that lose objects, or that nobody writes to any more.
 
 use std::fs::{self, File};
 use std::sync::Arc;
@@ -26,15 +26,15 @@ pub fn open(seed: u64) -> (Model, Arc<Bucket>, Storage) {
 
 pub async fn take(cluster: &Model, storage: &Storage, wanted: Wanted) -> Result<Manifest, String> {
     let mut report = cluster.worker(storage).run(wanted).await.map_err(|error| error.to_string())?;
-    Ok(report.layers.pop().unwrap())
+    Ok(report.backups.pop().unwrap())
 }
 
-pub async fn restored(storage: &Storage, at: At, layer: Option<&Manifest>) -> Result<Keys, Error> {
-    let (mut catalog, layer) = (storage.catalog(None).await?, layer.map(|layer| layer.layer.clone()));
-    restore(storage, &catalog.choose(storage, &Choice { at, cluster: None, layer }).await?).await
+pub async fn restored(storage: &Storage, at: At, backup: Option<&Manifest>) -> Result<Keys, Error> {
+    let (mut catalog, backup) = (storage.catalog(None).await?, backup.map(|backup| backup.layer.clone()));
+    restore(storage, &catalog.choose(storage, &Choice { at, cluster: None, layer: backup }).await?).await
 }
 
-/// A clone goes on in the same place. The two histories must stay apart.
+/// A clone goes on in the same destination. The two histories must stay apart.
 pub async fn check_fork(seed: u64) -> Checked {
     let (original, _, storage) = open(seed);
     take(&original, &storage, Wanted::Changes).await?;
@@ -66,32 +66,32 @@ pub async fn check_swapped_files(seed: u64) -> Checked {
     let (from, to) = (bucket.paths(&foreign.name).await, bucket.paths(&replaced.name).await);
     bucket.objects.copy(&from[0], &to[0]).await.unwrap();
     match restored(&storage, At::Latest, None).await {
-        Err(error) if error.to_string().ends_with("belongs to another layer or cluster") => Ok(()),
+        Err(error) if error.to_string().ends_with("belongs to another backup or cluster") => Ok(()),
         _ => Err("a foreign file is not noticed".to_owned()),
     }
 }
 
 #[tokio::test]
-async fn a_missing_layer_is_never_skipped() {
+async fn a_missing_backup_is_never_skipped() {
     let (cluster, bucket, storage) = open(1);
-    let mut layers = Vec::new();
+    let mut backups = Vec::new();
     for _ in 0..4 {
-        layers.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
+        backups.push(take(&cluster, &storage, Wanted::Changes).await.unwrap());
     }
-    bucket.objects.delete(&bucket.paths(&format!("{}/manifest", layers[2].layer)).await[0]).await.unwrap();
-    for at in [At::Latest, At::Timestamp(layers[3].timestamp)] {
+    bucket.objects.delete(&bucket.paths(&format!("{}/manifest", backups[2].layer)).await[0]).await.unwrap();
+    for at in [At::Latest, At::Timestamp(backups[3].timestamp)] {
         let error = restored(&storage, at, None).await.unwrap_err().to_string();
-        assert!(error.contains(&format!("layer {} is missing", layers[2].layer)), "{error}");
+        assert!(error.contains(&format!("backup {} is missing", backups[2].layer)), "{error}");
     }
-    let before = layers[1].timestamp;
+    let before = backups[1].timestamp;
     assert_eq!(restored(&storage, At::Timestamp(before), None).await.unwrap(), cluster.keys_at(before));
 
     // The next run notices it, and begins anew.
     let report = cluster.worker(&storage).run(Wanted::Changes).await.unwrap();
-    assert!(report.gap.is_some() && report.layers[0].after.is_none(), "{report:?}");
+    assert!(report.gap.is_some() && report.backups[0].after.is_none(), "{report:?}");
     assert_eq!(
         restored(&storage, At::Latest, None).await.unwrap(),
-        cluster.keys_at(report.layers[0].timestamp)
+        cluster.keys_at(report.backups[0].timestamp)
     );
 }
 
@@ -128,21 +128,21 @@ async fn the_newest_base_and_the_newest_verified_one_outlast_any_retention() {
     }
     let later = Time(cluster.wall_time().0 + 365 * DAY);
     prune(&storage, CLUSTER_ID, later, Some(Duration::from_secs(60))).await.unwrap();
-    let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().layers;
-    assert_eq!(Vec::from_iter(left.iter().map(|layer| &layer.id)), [&bases[1].layer, &bases[3].layer]);
+    let left = storage.catalog(Some(CLUSTER_ID)).await.unwrap().backups;
+    assert_eq!(Vec::from_iter(left.iter().map(|backup| &backup.id)), [&bases[1].layer, &bases[3].layer]);
     assert_eq!((bucket.paths(&foreign).await.len(), bucket.paths("notes.txt").await.len()), (1, 1));
 }
 
 #[tokio::test]
 async fn what_a_killed_writer_leaves_in_a_folder_is_pruned_after_a_week() {
-    let (cluster, place) = (open(5).0, tempfile::tempdir().unwrap());
+    let (cluster, destination) = (open(5).0, tempfile::tempdir().unwrap());
     let storage =
-        Storage::open(place.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
+        Storage::open(destination.path().to_str().unwrap(), &Access::default(), KeyRing::default()).unwrap();
     let base = take(&cluster, &storage, Wanted::Base).await.unwrap();
-    let (now, root) = (cluster.wall_time().0, place.path().join(CLUSTER_ID));
-    let leave = |layer: &str, name: &str, days: u64| {
-        fs::create_dir_all(root.join(layer)).unwrap();
-        let path = root.join(layer).join(name);
+    let (now, root) = (cluster.wall_time().0, destination.path().join(CLUSTER_ID));
+    let leave = |backup: &str, name: &str, days: u64| {
+        fs::create_dir_all(root.join(backup)).unwrap();
+        let path = root.join(backup).join(name);
         File::create(&path)
             .unwrap()
             .set_modified(UNIX_EPOCH + Duration::from_millis(now - days * DAY))
@@ -188,9 +188,9 @@ async fn the_log_notices_that_its_bookmark_or_its_base_is_gone() {
     assert!(matches!(worker.follow(Duration::from_millis(2), ending).await, Err(Error::BookmarkEnded)));
 }
 
-/// An older program would complete an announced layer without the keyspace.
+/// An older program would complete an announced backup without the keyspace.
 #[tokio::test]
-async fn a_layer_with_the_etcd_keyspace_is_announced_only_to_programs_that_copy_it() {
+async fn a_backup_with_the_etcd_keyspace_is_announced_only_to_programs_that_copy_it() {
     let mut announced = 0;
     for seed in 0..20 {
         let faults = Faults::new(seed);
@@ -207,13 +207,13 @@ async fn a_layer_with_the_etcd_keyspace_is_announced_only_to_programs_that_copy_
             announced += 1;
             take(&cluster, &storage, Wanted::Changes).await.unwrap();
             let catalog = storage.catalog(None).await.unwrap();
-            assert!(catalog.layers.iter().any(|of| of.id == next.layer && of.etcd_revision.is_some()));
+            assert!(catalog.backups.iter().any(|of| of.id == next.layer && of.etcd_revision.is_some()));
         }
     }
     assert!(announced > 0, "no run was interrupted");
 }
 
-/// One worker reads the keyspace before the import, and the other goes on with the same layer after it.
+/// One worker reads the keyspace before the import, and the other goes on with the same backup after it.
 #[tokio::test]
 async fn an_import_between_two_workers_leaves_one_history() {
     for delay in 0..60 {
@@ -229,16 +229,17 @@ async fn an_import_between_two_workers_leaves_one_history() {
             take(&cluster, &storage, Wanted::Changes).await
         };
         let (first, second) = tokio::join!(take(&cluster, &storage, Wanted::Changes), late);
-        let (mut catalog, layers) = (storage.catalog(None).await.unwrap(), [first.unwrap(), second.unwrap()]);
+        let (mut catalog, backups) =
+            (storage.catalog(None).await.unwrap(), [first.unwrap(), second.unwrap()]);
         assert_eq!(catalog.branches().len(), 1, "after {delay} steps");
         let mut choose =
             async |at| catalog.choose(&storage, &Choice { at, cluster: None, layer: None }).await.unwrap();
         let latest = choose(At::Latest).await;
         assert_eq!(latest.etcd_timestamp(), latest.timestamp);
-        for layer in layers {
-            assert!(layer.etcd.unwrap().keys.is_some(), "a run has ended without the keyspace");
+        for backup in backups {
+            assert!(backup.etcd.unwrap().keys.is_some(), "a run has ended without the keyspace");
             // If both store the manifest at once, either may win. So this may give an earlier state, and say so.
-            let chain = choose(At::Timestamp(layer.timestamp)).await;
+            let chain = choose(At::Timestamp(backup.timestamp)).await;
             cluster.etcd().compare(&storage, &chain).await.unwrap();
         }
     }

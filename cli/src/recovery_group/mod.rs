@@ -1,11 +1,11 @@
-//! Takes the steps of a founding on its nodes. Each is safe to repeat. The plan and the opening go to the nodes in the
-//! order of their ids, so the first one decides between two commands that run at once.
+//! Takes the steps of a restore or a recovery on its nodes. Each is safe to repeat. The plan and the opening go to the
+//! nodes in the order of their ids, so the first one decides between two commands that run at once.
 
 mod load;
 mod node;
 
 pub use load::ATTEMPTS;
-pub use node::Founder;
+pub use node::RecoveryNode;
 
 use admin_client::Dialer;
 use backup::worker::MAX_CLOCK_SKEW;
@@ -20,9 +20,9 @@ use crate::retry::while_unavailable;
 /// Chooses what is new about a cluster. Fails unless the clock of this machine agrees with the lower median of the nodes'
 /// clocks. A time that is ahead would stay in the timestamps for good. With one that is behind, a restored cluster would
 /// seem older than the last backup of the old one.
-pub fn beginning(nodes: &[Founder], clock_above: Option<u64>) -> Result<Beginning, Failure> {
+pub fn beginning(nodes: &[RecoveryNode], clock_above: Option<u64>) -> Result<Beginning, Failure> {
     let own = wall_time();
-    let mut clocks: Vec<_> = nodes.iter().filter_map(Founder::wall_time).collect();
+    let mut clocks: Vec<_> = nodes.iter().filter_map(RecoveryNode::wall_time).collect();
     clocks.sort_unstable();
     if let Some(&cluster) = clocks.get(clocks.len().saturating_sub(1) / 2)
         && cluster.0.abs_diff(own.0) > MAX_CLOCK_SKEW
@@ -37,7 +37,7 @@ pub fn beginning(nodes: &[Founder], clock_above: Option<u64>) -> Result<Beginnin
 }
 
 /// Returns the plan that an interrupted command has left on some of the nodes.
-pub async fn stored_plan(nodes: &mut [Founder]) -> Result<Option<FoundingPlan>, Failure> {
+pub async fn stored_plan(nodes: &mut [RecoveryNode]) -> Result<Option<FoundingPlan>, Failure> {
     match nodes.iter_mut().find(|node| !node.status.founds.is_empty()) {
         Some(node) => Ok(node.survey().await?.plan),
         None => Ok(None),
@@ -45,9 +45,9 @@ pub async fn stored_plan(nodes: &mut [Founder]) -> Result<Option<FoundingPlan>, 
 }
 
 /// Waits until every range of these nodes has a leader.
-pub async fn wait_until_serving(nodes: &mut [Founder]) -> Result<(), Failure> {
-    let serve = async |node: &mut Founder| {
-        while_unavailable(node.patience, async || {
+pub async fn wait_until_serving(nodes: &mut [RecoveryNode]) -> Result<(), Failure> {
+    let serve = async |node: &mut RecoveryNode| {
+        while_unavailable(node.timeout, async || {
             node.refresh().await?;
             let leaderless = node.status.ranges.map_or(0, |ranges| ranges.leaderless);
             if node.status.ready && node.status.leader > 0 && leaderless == 0 {
@@ -67,59 +67,59 @@ pub async fn wait_until_serving(nodes: &mut [Founder]) -> Result<(), Failure> {
 }
 
 /// The nodes of a plan, in its order.
-pub struct Founders {
+pub struct RecoveryGroup {
     pub plan: FoundingPlan,
     /// Once the cluster is opening, those that do not answer are left out.
-    pub nodes: Vec<Founder>,
+    pub nodes: Vec<RecoveryNode>,
     /// Their ids, and why they are.
     missing: Vec<(u64, String)>,
 }
 
-impl Founders {
-    /// Finds the nodes of a plan by their disks. It takes them from those that were reached, or else calls their addresses.
+impl RecoveryGroup {
+    /// Finds the nodes of a plan by their disks. It takes them from those that were reached, or else calls their
+    /// addresses.
     pub async fn of(
         plan: FoundingPlan,
-        reached: &mut Vec<Founder>,
+        reached: &mut Vec<RecoveryNode>,
         dialer: &Dialer,
     ) -> Result<Self, Failure> {
         let (mut nodes, mut missing) = (Vec::new(), Vec::new());
-        for founder in &plan.founders {
-            let node = match reached.iter().position(|node| node.status.disk_id == founder.disk_id) {
+        for member in &plan.founders {
+            let node = match reached.iter().position(|node| node.status.disk_id == member.disk_id) {
                 Some(at) => Ok(reached.swap_remove(at)),
-                None => Founder::reach(&founder.peer_address, dialer).await,
+                None => RecoveryNode::reach(&member.peer_address, dialer).await,
             };
             match node {
-                Ok(node) if node.status.disk_id == founder.disk_id => nodes.push(node),
-                Ok(node) => missing.push((founder.node, format!("{} has another disk now", node.endpoint))),
-                Err(failure) => missing.push((founder.node, failure.to_string())),
+                Ok(node) if node.status.disk_id == member.disk_id => nodes.push(node),
+                Ok(node) => missing.push((member.node, format!("{} has another disk now", node.endpoint))),
+                Err(failure) => missing.push((member.node, failure.to_string())),
             }
         }
-        let founders = Self { plan, nodes, missing };
-        match founders.missing.first().filter(|_| !founders.is_opening()) {
+        let group = Self { plan, nodes, missing };
+        match group.missing.first().filter(|_| !group.is_opening()) {
             Some((node, why)) => Err(Failure::Refused(format!(
                 "node {node} is missing ({why}). If it is gone for good, run `kvctl recover cancel --lost {node}`, and begin anew"
             ))),
-            None => Ok(founders),
+            None => Ok(group),
         }
     }
 
     /// Finds the nodes of a plan that an interrupted command has left on them, unless it cannot be carried on.
     pub async fn resume(
         plan: FoundingPlan,
-        reached: &mut Vec<Founder>,
+        reached: &mut Vec<RecoveryNode>,
         dialer: &Dialer,
         clock_above: Option<u64>,
     ) -> Result<Self, Failure> {
-        let founders = Self::of(plan, reached, dialer).await?;
+        let group = Self::of(plan, reached, dialer).await?;
         // The first node loses the plan first.
-        let is_whole =
-            founders.nodes.first().is_some_and(|first| first.status.founds == founders.plan.cluster_id);
-        let why = if clock_above >= Some(founders.plan.opening) {
+        let is_whole = group.nodes.first().is_some_and(|first| first.status.founds == group.plan.cluster_id);
+        let why = if clock_above >= Some(group.plan.opening) {
             "an earlier attempt has set a lower clock than --clock-above"
-        } else if !is_whole && !founders.is_opening() {
+        } else if !is_whole && !group.is_opening() {
             "an earlier attempt was only cancelled in part"
         } else {
-            return Ok(founders);
+            return Ok(group);
         };
         Err(Failure::Refused(format!("{why}: run `kvctl recover cancel`")))
     }
@@ -131,7 +131,7 @@ impl Founders {
 
     /// Halts all nodes, and stores the plan on them.
     pub async fn begin(&mut self) -> Result<(), Failure> {
-        try_join_all(self.nodes.iter_mut().map(Founder::halt)).await?;
+        try_join_all(self.nodes.iter_mut().map(RecoveryNode::halt)).await?;
         let request = BeginFoundingRequest { plan: Some(self.plan.clone()) };
         for node in &self.nodes {
             node.call(async |mut node| node.begin(request.clone()).await).await?;
@@ -142,7 +142,7 @@ impl Founders {
     /// Opens the nodes, which must all be prepared, and waits until every range has a leader.
     pub async fn open(&mut self) -> Result<(), Failure> {
         // This is the last moment at which the loss of a node can be undone.
-        try_join_all(self.nodes.iter_mut().map(Founder::refresh)).await?;
+        try_join_all(self.nodes.iter_mut().map(RecoveryNode::refresh)).await?;
         let (request, mut opened) =
             (OpenRequest { cluster_id: self.plan.cluster_id.clone() }, self.is_opening());
         for node in &self.nodes {
@@ -168,7 +168,7 @@ impl Founders {
     }
 }
 
-impl Founder {
+impl RecoveryNode {
     pub fn is_halted(&self) -> bool {
         self.status.state() == NodeState::Halted
     }

@@ -1,4 +1,4 @@
-//! One node of a founding. It closes its ports for a moment whenever it is halted, opened or released.
+//! One node of a restore or a recovery. It closes its ports for a moment whenever it is halted, opened or released.
 
 use std::time::{Duration, Instant};
 
@@ -16,17 +16,17 @@ const RESTART: Duration = Duration::from_secs(60);
 /// The limit for a survey, and for the changes of doubtful transactions.
 const MESSAGE_BYTES: usize = 1 << 30;
 
-pub struct Founder {
+pub struct RecoveryNode {
     pub endpoint: String,
     /// Its status when it was last asked.
     pub status: NodeStatusResponse,
-    answered_at: Instant,
-    pub(super) patience: Duration,
+    status_at: Instant,
+    pub(super) timeout: Duration,
     admin: Node,
     founding: FoundingClient<Channel>,
 }
 
-impl Founder {
+impl RecoveryNode {
     pub async fn reach(endpoint: &str, dialer: &Dialer) -> Result<Self, Failure> {
         let (admin, status) = Node::reach(endpoint, dialer).await?;
         let founding = FoundingClient::new(dialer.channel_without_timeout(endpoint)?)
@@ -34,8 +34,8 @@ impl Founder {
         Ok(Self {
             endpoint: endpoint.to_owned(),
             status,
-            answered_at: Instant::now(),
-            patience: dialer.timeout.max(RESTART),
+            status_at: Instant::now(),
+            timeout: dialer.timeout.max(RESTART),
             admin,
             founding,
         })
@@ -43,13 +43,13 @@ impl Founder {
 
     pub(super) async fn refresh(&mut self) -> Result<(), Failure> {
         self.status = self.admin.status().await?;
-        self.answered_at = Instant::now();
+        self.status_at = Instant::now();
         Ok(())
     }
 
     /// Returns what its clock shows by now, if it reports one.
     pub(super) fn wall_time(&self) -> Option<Time> {
-        let passed = self.answered_at.elapsed().as_millis() as u64;
+        let passed = self.status_at.elapsed().as_millis() as u64;
         Some(Time(self.status.clock_millis?.saturating_add(passed)))
     }
 
@@ -72,7 +72,7 @@ impl Founder {
                 other => other,
             }
         };
-        while_unavailable(self.patience, async || {
+        while_unavailable(self.timeout, async || {
             call(self.founding.clone()).await.map(Response::into_inner).map_err(failed)
         })
         .await
@@ -96,7 +96,7 @@ impl Founder {
     }
 
     async fn wait_until_halted(&mut self, is_wanted: bool) -> Result<(), Failure> {
-        while_unavailable(self.patience, async || {
+        while_unavailable(self.timeout, async || {
             self.refresh().await?;
             let why = || format!("{} has not started again: {}", self.endpoint, self.status.not_ready_reason);
             if self.is_halted() == is_wanted { Ok(()) } else { Err(Failure::Unavailable(why())) }

@@ -1,4 +1,4 @@
-//! The steps that give the nodes of a founding their rows, and that make them prove it.
+//! The steps that give the nodes of a restore or a recovery their rows, and that make them prove it.
 
 use futures_util::future::try_join_all;
 use proto::admin::v1::{LoadRequest, PrepareRequest, PrepareResponse};
@@ -6,7 +6,7 @@ use proto::backup::v1::Row;
 use recovery::Digest;
 use tonic::{Code, Response};
 
-use super::{Founder, Founders};
+use super::{RecoveryGroup, RecoveryNode};
 use crate::failure::Failure;
 
 /// How often all rows are sent, if nodes keep losing some.
@@ -14,7 +14,7 @@ pub const ATTEMPTS: usize = 3;
 /// The most rows in a call. Only leases come in larger pages.
 const ROWS_AT_ONCE: usize = 20_000;
 
-impl Founders {
+impl RecoveryGroup {
     /// Sends rows of the etcd keyspace to all nodes, and adds them to its digest. It makes a call even without rows,
     /// which a node refuses if it is too old for the keyspace.
     pub async fn load_etcd(&self, rows: &[Row], digest: &mut Digest) -> Result<(), Failure> {
@@ -31,7 +31,7 @@ impl Founders {
     }
 }
 
-impl Founder {
+impl RecoveryNode {
     /// Prepares the node, unless it has other rows than those with the digests of the request.
     pub async fn prepare(&self, request: PrepareRequest) -> Result<Option<PrepareResponse>, Failure> {
         self.call(async |mut node| match node.prepare(request.clone()).await {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
     validation = Rule::new("!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)")
         .message("set either place.keySecret or place.unencrypted")
 )]
-pub struct Place {
+pub struct Destination {
     /// `s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.
     #[schemars(length(max = 512))]
     #[x_kube(
@@ -30,17 +30,18 @@ pub struct Place {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub machine_credentials: bool,
 
-    /// ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+    /// ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+    /// identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
 
-    /// Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+    /// Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub key_secret: Option<String>,
 
-    /// Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+    /// Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unencrypted: bool,
 
@@ -50,7 +51,7 @@ pub struct Place {
     pub ca_secret: Option<String>,
 }
 
-impl Place {
+impl Destination {
     /// Whether both have the same URL, apart from slashes at its end.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {

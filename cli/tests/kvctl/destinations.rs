@@ -1,4 +1,4 @@
-//! What a backup may do to a place, and who else can read it.
+//! What a backup may do to a destination, and who else can read it.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -15,23 +15,26 @@ fn cautious(nodes: &[NodeProcess], arguments: &[&str]) -> Printed {
 }
 
 #[tokio::test]
-async fn a_restored_cluster_needs_the_key_of_its_place_and_begins_with_a_base() {
+async fn a_restored_cluster_needs_the_key_of_its_destination_and_begins_with_a_base() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let [place, plain, key, wrong] = &["place", "plain", "key", "wrong"].map(|name| folder.path(name));
+    let [destination, plain, key, wrong] = &["place", "plain", "key", "wrong"].map(|name| folder.path(name));
     fs::write(key, "a".repeat(64)).and_then(|()| fs::write(wrong, "b".repeat(64))).unwrap();
-    cautious(&cluster.nodes, &["backup", plain]).fails(2, "a new place needs a key");
+    cautious(&cluster.nodes, &["backup", plain]).fails(2, "a new destination needs a key");
     cautious(&cluster.nodes, &["backup", plain, "--unencrypted"]).success();
     // A folder that cannot be listed, even by root.
     fs::create_dir(format!("{plain}/lost+found")).unwrap();
     std::os::unix::fs::symlink(".", format!("{plain}/lost+found/loop")).unwrap();
     cautious(&cluster.nodes, &["backup", plain, "--name", "kv"]).success();
-    kvctl(&cluster.nodes, &["backup", place, "--key-file", key]).success();
+    kvctl(&cluster.nodes, &["backup", destination, "--key-file", key]).success();
 
     let new = Cluster::empty(1, Options::default()).await;
-    kvctl(&new.nodes, &["restore", place, "--key-file", key]).success();
-    kvctl(&new.nodes, &["backup", place]).fails(2, "is encrypted: set --key-file");
-    kvctl(&new.nodes, &["backup", place, "--key-file", wrong]).fails(2, "not in the key file");
-    assert_eq!(kvctl(&new.nodes, &["backup", place, "--key-file", key, "-o", "json"]).json("kind"), "base");
+    kvctl(&new.nodes, &["restore", destination, "--key-file", key]).success();
+    kvctl(&new.nodes, &["backup", destination]).fails(2, "is encrypted: set --key-file");
+    kvctl(&new.nodes, &["backup", destination, "--key-file", wrong]).fails(2, "not in the key file");
+    assert_eq!(
+        kvctl(&new.nodes, &["backup", destination, "--key-file", key, "-o", "json"]).json("kind"),
+        "base"
+    );
     assert_eq!(cautious(&new.nodes, &["backup", plain, "--name", "kv", "-o", "json"]).json("kind"), "base");
     kvctl(&new.nodes, &["backup", "prune", plain, "--keep-for", "1d"]).success();
     let restore = kvctl(&new.nodes, &["restore", plain, "--prefix", "a", "--as", "old/"]);
@@ -41,80 +44,87 @@ async fn a_restored_cluster_needs_the_key_of_its_place_and_begins_with_a_base() 
 #[tokio::test]
 async fn neither_a_drill_nor_a_rebuilt_cluster_hides_the_real_data() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let place = &folder.path("place");
-    kvctl(&cluster.nodes, &["backup", place, "--name", "production"]).success();
+    let destination = &folder.path("place");
+    kvctl(&cluster.nodes, &["backup", destination, "--name", "production"]).success();
     let copy = Cluster::empty(1, Options::default()).await;
-    kvctl(&copy.nodes, &["restore", place]).success();
+    kvctl(&copy.nodes, &["restore", destination]).success();
     fill(&copy.nodes, "a", "drill");
-    kvctl(&copy.nodes, &["backup", place, "--name", "staging"]).success();
-    kvctl(&copy.nodes, &["restore", place, "--prefix", "a", "--as", "old/"]).fails(2, "(production)");
-    assert_eq!(restored(&[place, "--cluster", "production"]).await, contents(&cluster.nodes));
+    kvctl(&copy.nodes, &["backup", destination, "--name", "staging"]).success();
+    kvctl(&copy.nodes, &["restore", destination, "--prefix", "a", "--as", "old/"]).fails(2, "(production)");
+    assert_eq!(restored(&[destination, "--cluster", "production"]).await, contents(&cluster.nodes));
 
     let rebuilt = Cluster::start(1, Options::default()).await;
-    kvctl(&rebuilt.nodes, &["backup", place, "--name", "production"]).fails(6, "--beside-others");
-    kvctl(&rebuilt.nodes, &["backup", place, "--name", "production", "--beside-others"]).success();
+    kvctl(&rebuilt.nodes, &["backup", destination, "--name", "production"]).fails(6, "--beside-others");
+    kvctl(&rebuilt.nodes, &["backup", destination, "--name", "production", "--beside-others"]).success();
 }
 
 #[tokio::test]
 async fn a_base_that_has_lost_a_file_is_not_offered_and_is_replaced() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
-    kvctl(nodes, &["backup", place]).success();
-    fs::remove_file(&files(place, &[".rows"])[0]).unwrap();
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", destination]).success();
+    fs::remove_file(&files(destination, &[".rows"])[0]).unwrap();
     assert!(
-        kvctl(nodes, &["backup", "list", place]).success().contains("the latest state cannot be restored")
+        kvctl(nodes, &["backup", "list", destination])
+            .success()
+            .contains("the latest state cannot be restored")
     );
     assert_eq!(
-        kvctl(nodes, &["backup", "list", place, "-o", "json"]).summary()["restorable"],
+        kvctl(nodes, &["backup", "list", destination, "-o", "json"]).summary()["restorable"],
         serde_json::json!([])
     );
-    kvctl(nodes, &["backup", place]).success();
-    assert_eq!(restored(&[place]).await, contents(nodes));
+    kvctl(nodes, &["backup", destination]).success();
+    assert_eq!(restored(&[destination]).await, contents(nodes));
 }
 
 #[tokio::test]
 async fn the_longest_retention_counts_and_a_failed_prune_fails_no_backup() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
-    kvctl(nodes, &["backup", place, "--keep-for", "1m"]).fails(2, "months");
-    let first = kvctl(nodes, &["backup", place, "--keep-for", "30d", "-o", "json"]);
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
+    kvctl(nodes, &["backup", destination, "--keep-for", "1m"]).fails(2, "months");
+    let first = kvctl(nodes, &["backup", destination, "--keep-for", "30d", "-o", "json"]);
     assert!(first.summary()["prune_error"].is_null());
-    assert!(kvctl(nodes, &["backup", place, "--keep-for", "7d"]).errors.contains("kept for 30d"));
-    let pruned = kvctl(nodes, &["backup", "prune", place, "--keep-for", "7d", "--forget-schedule", "30d"]);
+    assert!(kvctl(nodes, &["backup", destination, "--keep-for", "7d"]).errors.contains("kept for 30d"));
+    let pruned =
+        kvctl(nodes, &["backup", "prune", destination, "--keep-for", "7d", "--forget-schedule", "30d"]);
     assert_eq!((pruned.code, pruned.errors.as_str()), (0, ""));
 
-    fs::write(&files(place, &[first.json("layer").as_str().unwrap(), "manifest"])[0], "KVBACKUP").unwrap();
-    let taken = kvctl(nodes, &["backup", place, "--base", "--keep-for", "7d", "-o", "json"]);
+    fs::write(&files(destination, &[first.json("layer").as_str().unwrap(), "manifest"])[0], "KVBACKUP")
+        .unwrap();
+    let taken = kvctl(nodes, &["backup", destination, "--base", "--keep-for", "7d", "-o", "json"]);
     assert!(taken.summary()["prune_error"].as_str().unwrap().contains("nothing was pruned"));
     assert!(taken.errors.contains("the backup is complete, but"), "{taken:?}");
-    kvctl(nodes, &["backup", "prune", place, "--keep-for", "7d"]).fails(5, "nothing was pruned");
+    kvctl(nodes, &["backup", "prune", destination, "--keep-for", "7d"]).fails(5, "nothing was pruned");
 }
 
 #[tokio::test]
 async fn the_same_path_on_two_machines_has_two_bookmarks() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let (nodes, place) = (&cluster.nodes, &folder.path("place"));
+    let (nodes, destination) = (&cluster.nodes, &folder.path("place"));
     let on = |machine: &str, arguments: &[&str]| {
         let own = folder.path(machine);
-        fs::create_dir_all(&own).and_then(|()| fs::rename(&own, place)).unwrap();
+        fs::create_dir_all(&own).and_then(|()| fs::rename(&own, destination)).unwrap();
         let printed = kvctl(nodes, arguments);
-        fs::rename(place, own).unwrap();
+        fs::rename(destination, own).unwrap();
         printed
     };
     for (machine, kind) in [("one", "base"), ("two", "base"), ("one", "changes"), ("two", "changes")] {
-        assert_eq!(on(machine, &["backup", place, "-o", "json"]).json("kind"), kind);
+        assert_eq!(on(machine, &["backup", destination, "-o", "json"]).json("kind"), kind);
     }
-    kvctl(nodes, &["backup", "end", place]).fails(2, "--others");
-    kvctl(nodes, &["backup", "end", place, "--others"]).fails(2, "cannot be used");
-    on("three", &["backup", "end", place, "--others"]).fails(2, "--all");
+    kvctl(nodes, &["backup", "end", destination]).fails(2, "--others");
+    kvctl(nodes, &["backup", "end", destination, "--others"]).fails(2, "cannot be used");
+    on("three", &["backup", "end", destination, "--others"]).fails(2, "--all");
     for ended in [1, 0] {
         assert_eq!(
-            on("two", &["backup", "end", place]).success(),
+            on("two", &["backup", "end", destination]).success(),
             format!("bookmarks ended: {ended}, left: 1\n")
         );
     }
-    assert_eq!(on("one", &["backup", place, "-o", "json"]).json("kind"), "changes");
-    assert_eq!(on("two", &["backup", "end", place, "--others"]).success(), "bookmarks ended: 1, left: 0\n");
+    assert_eq!(on("one", &["backup", destination, "-o", "json"]).json("kind"), "changes");
+    assert_eq!(
+        on("two", &["backup", "end", destination, "--others"]).success(),
+        "bookmarks ended: 1, left: 0\n"
+    );
 }
 
 #[track_caller]
@@ -128,22 +138,22 @@ fn assert_private(path: &Path) {
 #[tokio::test]
 async fn backups_and_exports_are_private() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let [place, export] = &["place", "export"].map(|name| folder.path(name));
-    kvctl(&cluster.nodes, &["backup", place]).success();
-    let own = fs::read_dir(place).unwrap().next().unwrap().unwrap().path();
+    let [destination, export] = &["place", "export"].map(|name| folder.path(name));
+    kvctl(&cluster.nodes, &["backup", destination]).success();
+    let own = fs::read_dir(destination).unwrap().next().unwrap().unwrap().path();
     fs::set_permissions(own, fs::Permissions::from_mode(0o755)).unwrap();
-    kvctl(&cluster.nodes, &["backup", place, "--keep-for", "1d"]).success();
+    kvctl(&cluster.nodes, &["backup", destination, "--keep-for", "1d"]).success();
     kvctl(&cluster.nodes, &["export", export]).success();
-    [place, export].into_iter().for_each(|path| assert_private(path.as_ref()));
+    [destination, export].into_iter().for_each(|path| assert_private(path.as_ref()));
 }
 
 #[tokio::test]
 async fn the_scratch_node_of_a_verification_serves_nobody_else() {
     let (cluster, folder) = (filled(1).await, Folder::new());
-    let [place, scratch] = &["place", "scratch"].map(|name| folder.path(name));
-    kvctl(&cluster.nodes, &["backup", place]).success();
+    let [destination, scratch] = &["place", "scratch"].map(|name| folder.path(name));
+    kvctl(&cluster.nodes, &["backup", destination]).success();
     fs::create_dir(scratch).unwrap();
-    let verifying = begin(&cluster.nodes, &["backup", "verify", place, "--scratch", scratch]);
+    let verifying = begin(&cluster.nodes, &["backup", "verify", destination, "--scratch", scratch]);
     let children = format!("/proc/{0}/task/{0}/children", verifying.id());
     let arguments = wait_until("the scratch node runs", async || {
         let line =

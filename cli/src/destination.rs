@@ -1,4 +1,4 @@
-//! The options that say how to reach a place, and the errors of backups.
+//! The options that say how to reach a destination, and the errors of backups.
 
 use std::path::PathBuf;
 
@@ -11,14 +11,14 @@ use crate::output::tell;
 use crate::values;
 
 pub const HELP: &str = "\
-A place is s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder. Credentials come from variables:
+A destination is s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a folder. Credentials come from variables:
   S3      AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL for other servers
   GCS     GOOGLE_SERVICE_ACCOUNT_KEY or GOOGLE_APPLICATION_CREDENTIALS
   Azure   AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY
 If a private authority has signed the server's certificate, name its PEM file in SSL_CERT_FILE.";
 
 #[derive(ClapArgs, Debug)]
-pub struct PlaceArgs {
+pub struct DestinationArgs {
     /// File with the keys of an encrypted backup, one on each line. The first one encrypts
     #[arg(long = "key-file", value_name = "FILE", global = true, value_parser = values::path(), value_hint = ValueHint::FilePath)]
     keys: Option<PathBuf>,
@@ -27,9 +27,9 @@ pub struct PlaceArgs {
     machine_credentials: bool,
 }
 
-impl PlaceArgs {
-    /// Opens a place. If `creates`, a folder need not exist yet.
-    pub fn open(&self, place: &str, creates: bool) -> Result<Storage, Failure> {
+impl DestinationArgs {
+    /// Opens a destination. If `creates`, a folder need not exist yet.
+    pub fn open(&self, destination: &str, creates: bool) -> Result<Storage, Failure> {
         let read =
             |file: &PathBuf| std::fs::read(file).map_err(|error| Failure::local(file.display(), error));
         let keys =
@@ -38,7 +38,7 @@ impl PlaceArgs {
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
         let access =
             Access { variables: variables.collect(), machine_credentials: self.machine_credentials, creates };
-        Ok(Storage::open(place, &access, keys.unwrap_or_default())?)
+        Ok(Storage::open(destination, &access, keys.unwrap_or_default())?)
     }
 }
 
@@ -46,7 +46,7 @@ impl PlaceArgs {
 pub fn warn_of_unreadable(catalog: &Catalog) {
     if let Some(Unreadable { why, .. }) = catalog.unreadable.first() {
         tell(format!(
-            "warning: layers that cannot be read are left out ({}). The first: {why}",
+            "warning: backups that cannot be read are left out ({}). The first: {why}",
             catalog.unreadable.len()
         ));
     }

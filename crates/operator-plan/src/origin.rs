@@ -1,4 +1,4 @@
-//! Follows a cluster through restores and recoveries. Each founds a cluster with a new id, which only the nodes use:
+//! Follows a cluster through restores and recoveries. Each creates a cluster with a new id, which only the nodes use:
 //! the objects keep the id that they were created with, so that no crash can leave them with two.
 
 use crate::action::Action;
@@ -10,10 +10,10 @@ use crate::recover::{Accepted, Request};
 
 /// The restore and the recovery that the user asks for.
 #[derive(Clone, Debug, Default)]
-pub struct FoundingSpec {
+pub struct RecoverySpec {
     /// Whether a new cluster gets its data from a backup.
     pub restores: bool,
-    /// Whether it starts empty if the place certainly has no backup of it.
+    /// Whether it starts empty if the destination certainly has no backup of it.
     pub if_exists: bool,
     /// The value of the annotation for recoveries.
     pub recover: Option<Request>,
@@ -21,18 +21,19 @@ pub struct FoundingSpec {
 
 /// What the status records about restores and recoveries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FoundingRecord {
+pub struct RecoveryRecord {
     /// The id that the nodes have, once a restore or a recovery has given them a new one.
     pub cluster_id: Option<ClusterId>,
     /// The nodes that a backup is restored into. Once there are any, the cluster never starts empty.
     pub restores_into: Vec<NodeId>,
-    /// Whether the cluster has started empty because the place had no backup of it.
+    /// Whether the cluster has started empty because the destination had no backup of it.
     pub found_no_backup: bool,
     /// The state that was restored.
     pub restored: Option<Restored>,
     /// The recovery that is being carried out.
     pub applying: Option<Accepted>,
-    /// The hash of a recovery that has ended or was not needed, for as long as the annotation has it. It no longer counts.
+    /// The hash of a recovery that has ended or was not needed, for as long as the annotation has it. It no longer
+    /// counts.
     pub spent: Option<String>,
 }
 
@@ -41,13 +42,13 @@ pub struct FoundingRecord {
 pub struct Restored {
     /// The cluster that was backed up.
     pub source: ClusterId,
-    /// The layer that ends the chain.
+    /// The backup that ends the chain.
     pub layer: String,
     /// The timestamp of the state.
     pub timestamp: u64,
 }
 
-/// What a node reports if its cluster was founded by a restore or a recovery.
+/// What a node reports if its cluster was created by a restore or a recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
     /// The state that was restored. `None` after a recovery.
@@ -66,7 +67,7 @@ impl Recorded {
     /// Returns the cluster id that the nodes report.
     #[must_use]
     pub fn id_of_nodes(&self) -> Option<&ClusterId> {
-        self.founding.cluster_id.as_ref().or(self.cluster_id.as_ref())
+        self.recovery.cluster_id.as_ref().or(self.cluster_id.as_ref())
     }
 }
 
@@ -86,8 +87,8 @@ impl Observed {
         halted.map(|(node, _)| node).collect()
     }
 
-    /// Returns the founded clusters in which nodes take part.
-    pub(crate) fn founded(&self) -> impl Iterator<Item = (&ClusterId, &Origin)> {
+    /// Returns the new clusters in which nodes take part.
+    pub(crate) fn new_clusters(&self) -> impl Iterator<Item = (&ClusterId, &Origin)> {
         let members = self.own_reports().filter(|(_, report)| report.state == ReportedState::Member);
         members.filter_map(|(_, report)| report.cluster_id.as_ref().zip(report.origin.as_ref()))
     }
@@ -100,14 +101,14 @@ pub(crate) fn follow(observed: &Observed, members: &Members<'_>) -> Step {
     // The labels of adopted volumes do not tell which id their nodes have.
     let is_unknown = recorded.first.is_none()
         && recorded.voters.is_empty()
-        && recorded.founding.cluster_id.is_none()
+        && recorded.recovery.cluster_id.is_none()
         && members.view.is_none();
     let successor = observed
-        .founded()
+        .new_clusters()
         .filter(|(id, origin)| *id != known && (is_unknown || origin.superseded.contains(known)))
         .max_by_key(|(_, origin)| origin.superseded.len());
     successor.map_or(Step::Done, |(id, origin)| {
-        let action = Action::RecordFounded { cluster_id: id.clone(), origin: origin.clone() };
+        let action = Action::RecordNewCluster { cluster_id: id.clone(), origin: origin.clone() };
         Step::Act(action, format!("the members now form cluster {id}"))
     })
 }

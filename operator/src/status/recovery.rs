@@ -2,11 +2,11 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use operator_plan::{Accepted, ClusterId, FoundingRecord, NodeId, Offer, Restored};
+use operator_plan::{Accepted, ClusterId, NodeId, Offer, RecoveryRecord, Restored};
 
 use crate::api::{AcceptedPlan, KvClusterStatus, RecoveryPlan, RecoveryStatus, RestoreStatus};
 
-pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
+pub(super) fn recorded(status: &KvClusterStatus) -> RecoveryRecord {
     let RestoreStatus { nodes, found_no_backup, source_cluster_id, layer, timestamp, .. } =
         status.restore.clone().unwrap_or_default();
     let RecoveryStatus { applying, used_hash, .. } = status.recovery.clone().unwrap_or_default();
@@ -17,7 +17,7 @@ pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
             timestamp: timestamp?.parse().ok()?,
         })
     };
-    FoundingRecord {
+    RecoveryRecord {
         cluster_id: status.founded_cluster_id.clone().map(ClusterId),
         restores_into: nodes.into_iter().map(NodeId).collect(),
         found_no_backup,
@@ -32,8 +32,8 @@ pub(super) fn recorded(status: &KvClusterStatus) -> FoundingRecord {
 }
 
 /// Adds the record and the plan on offer to a status.
-pub(super) fn record(status: &mut KvClusterStatus, recorded: &FoundingRecord, offer: Option<&Offer>) {
-    let FoundingRecord { cluster_id, restores_into, found_no_backup, restored, applying, spent } =
+pub(super) fn record(status: &mut KvClusterStatus, recorded: &RecoveryRecord, offer: Option<&Offer>) {
+    let RecoveryRecord { cluster_id, restores_into, found_no_backup, restored, applying, spent } =
         recorded.clone();
     let ids = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| node.0).collect();
     let mut restore =

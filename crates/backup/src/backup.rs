@@ -1,4 +1,4 @@
-//! What a catalog keeps of a layer. A log adds 8,760 layers a year, whose whole manifests would fill a gigabyte.
+//! What a catalog keeps of a backup. A log adds 8,760 backups a year, whose whole manifests would fill a gigabyte.
 
 use std::ops::Range;
 
@@ -8,14 +8,14 @@ use proto::backup::v1::{File, Manifest, Part, Verification};
 use crate::etcd::{has_etcd_copy, has_lost_etcd};
 use crate::storage::Folder;
 
-/// A complete layer, without its files and its policy. [`Manifest`] explains the fields that it shares.
+/// A complete backup, without its files and its policy. [`Manifest`] explains the fields that it shares.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Layer {
+pub struct Backup {
     /// Its id.
     pub id: String,
     /// The id of its cluster.
     pub cluster_id: String,
-    /// Present for a layer of changes: it has all versions above this timestamp.
+    /// Present for an incremental backup: it has all versions above this timestamp.
     pub after: Option<u64>,
     /// The timestamp at which it ends.
     pub timestamp: u64,
@@ -48,8 +48,8 @@ pub(crate) fn files_of(manifest: &Manifest) -> impl Iterator<Item = &File> + Clo
     manifest.spans.iter().chain(etcd).flat_map(|span| &span.files)
 }
 
-impl Layer {
-    /// Returns the layer with this manifest.
+impl Backup {
+    /// Returns the backup with this manifest.
     #[must_use]
     pub fn of(manifest: &Manifest) -> Self {
         let files = files_of(manifest);
@@ -79,7 +79,7 @@ impl Layer {
         Folder { cluster_id: self.cluster_id.clone(), layer: self.id.clone() }
     }
 
-    /// Returns the id under which the layers after this one know it.
+    /// Returns the id under which the backups after this one know it.
     pub(crate) fn end_id(&self) -> &str {
         self.parts.last().map_or(&self.id, |last| &last.layer)
     }
