@@ -1,6 +1,7 @@
 //! The operator, installed from its Helm chart.
 
 use serde_json::Value;
+use tokio::sync::Mutex;
 
 use super::command::{CommandError, image, kubectl, repository, run};
 
@@ -9,7 +10,10 @@ const NAMESPACE: &str = "kvcluster-system";
 const RELEASE: &str = "kvcluster";
 const SELECTOR: &str = "app.kubernetes.io/name=kvcluster-operator";
 
-/// The release of the chart. All tests share it, since they run one after the other.
+/// Helm refuses to upgrade a release while another upgrade is in progress.
+static HELM: Mutex<()> = Mutex::const_new(());
+
+/// The release of the chart. All tests share it, so a test that changes it has to run alone.
 pub struct Operator;
 
 impl Operator {
@@ -25,16 +29,17 @@ impl Operator {
         Self::install_chart("../../charts/kvcluster", values).await
     }
 
-    /// Installs the released version, which `dev/e2e full` has built.
+    /// Installs the last release, which `dev/e2e` has built. Returns once no other operator runs.
     ///
     /// # Errors
     /// See [`Operator::install`].
-    pub async fn install_released() -> Result<(), CommandError> {
+    pub(super) async fn install_released() -> Result<(), CommandError> {
         let folder = std::env::var("KVCLUSTER_RELEASED").map_err(|_| CommandError::Failed {
             command: "install the released operator".to_owned(),
-            message: "run this test with \"dev/e2e full\"".to_owned(),
+            message: "run this test with \"dev/e2e\"".to_owned(),
         })?;
-        Self::install_chart(&format!("{folder}/charts/kvcluster"), &["image.tag=released"]).await
+        Self::install_chart(&format!("{folder}/charts/kvcluster"), &["image.tag=released"]).await?;
+        Self::wait_replaced().await
     }
 
     async fn install_chart(chart: &str, values: &[&str]) -> Result<(), CommandError> {
@@ -58,6 +63,7 @@ impl Operator {
         for value in values {
             arguments.extend(["--set", value]);
         }
+        let _only = HELM.lock().await;
         run("helm", &arguments, "").await.map(drop)
     }
 
@@ -85,6 +91,11 @@ impl Operator {
         let variable = "KV_OPERATOR_EXIT_AFTER";
         let change = action.map_or_else(|| format!("{variable}-"), |action| format!("{variable}={action}"));
         Self::kubectl(&["set", "env", "deployment/kvcluster", &change]).await?;
+        Self::wait_replaced().await
+    }
+
+    /// Waits until all pods of the operator have the current template.
+    async fn wait_replaced() -> Result<(), CommandError> {
         Self::kubectl(&["rollout", "status", "deployment/kvcluster", "--timeout=120s"]).await?;
         // The rollout does not wait for the old pod to exit, and the old pod acts until then.
         let ending = "jsonpath={range .items[?(@.metadata.deletionTimestamp)]}pod/{.metadata.name} {end}";

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use super::command::{CommandError, image, kubectl};
+use super::command::{CommandError, image, kubectl, repository};
 use super::load_pod::LoadPod;
 use super::local::LocalKube;
 use super::namespace::Namespace;
@@ -57,6 +57,28 @@ impl<'a> KvCluster<'a> {
         Self::apply_image(namespace, "kv", replicas, &image("kv-node"), more).await
     }
 
+    /// Applies a `KvCluster` named `kv` with three members of the last release, and waits until it is ready. By the defaults
+    /// of that release, clients need no TLS and no grant. `more` has additional lines for its spec.
+    ///
+    /// # Errors
+    /// Fails if Kubernetes refuses it, or if it is not ready within three minutes.
+    pub async fn released(namespace: &'a Namespace, more: &str) -> Result<Self, CommandError> {
+        let image = format!("{}:released", repository("kv-node"));
+        let cluster = Self::apply_image(namespace, "kv", 3, &image, more).await?;
+        cluster.wait("condition=Ready", 180).await?;
+        Ok(cluster)
+    }
+
+    /// Waits until the current operator has taken a [released](Self::released) cluster over, and finds it ready.
+    ///
+    /// # Errors
+    /// Fails after three minutes.
+    pub async fn wait_for_current_operator(&self) -> Result<(), CommandError> {
+        // The released operator does not have this condition.
+        self.wait("condition=Open", 120).await?;
+        self.wait("condition=Ready", 60).await
+    }
+
     /// Returns the `KvCluster` named `kv` that a manifest has created.
     #[must_use]
     pub fn existing(namespace: &'a Namespace) -> Self {
@@ -64,10 +86,7 @@ impl<'a> KvCluster<'a> {
     }
 
     /// Applies a `KvCluster` with any image, and with only these additional lines in its spec.
-    ///
-    /// # Errors
-    /// Fails if Kubernetes refuses it.
-    pub async fn apply_image(
+    async fn apply_image(
         namespace: &'a Namespace,
         name: &str,
         replicas: u32,

@@ -23,5 +23,5 @@ pub use load_pod::LoadPod;
 pub use local::{LocalKube, Stopped};
 pub use namespace::Namespace;
 pub use placement::{Placement, Range, Share, Summary};
-pub use scene::{Ended, scene};
+pub use scene::{Ended, scene, scene_of_release};
 pub use usage::Usage;

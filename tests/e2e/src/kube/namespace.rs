@@ -103,6 +103,11 @@ impl Namespace {
     pub async fn delete(self) -> Result<(), CommandError> {
         kubectl(&["delete", "namespace", &self.name, "--timeout=180s"]).await.map(drop)
     }
+
+    /// Like [`Namespace::delete`], but does not wait until the namespace is gone.
+    pub(super) async fn begin_to_delete(self) -> Result<(), CommandError> {
+        kubectl(&["delete", "namespace", &self.name, "--wait=false"]).await.map(drop)
+    }
 }
 
 fn keep(folder: &Path, file: &str, printed: Result<String, CommandError>) {

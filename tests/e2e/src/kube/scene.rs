@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use futures_util::FutureExt;
+use tokio::sync::RwLock;
 
+use super::command::CommandError;
 use super::helm::Operator;
 use super::namespace::Namespace;
 
@@ -15,6 +17,11 @@ pub type Ended = Result<(), Box<dyn Error>>;
 
 /// Environment variable that keeps the namespace of a failed test, for debugging.
 const KEEP: &str = "KVCLUSTER_E2E_KEEP";
+/// Environment variable that lets the next test start while the namespace of a test is still being deleted.
+const OVERLAP: &str = "KVCLUSTER_E2E_OVERLAP";
+
+/// Running tests hold this for reading, so that the cleanup after a failure does not take their operator away.
+static OPERATOR: RwLock<()> = RwLock::const_new(());
 
 /// Runs a test in its own namespace, with the operator installed. If the test fails, writes logs, events and objects to
 /// the folder `KVCLUSTER_E2E_LOGS`, and reinstalls the operator for the next test.
@@ -22,15 +29,35 @@ const KEEP: &str = "KVCLUSTER_E2E_KEEP";
 /// # Panics
 /// Panics if the test fails.
 pub async fn scene(name: &str, test: impl AsyncFnOnce(&Namespace) -> Ended) {
-    let begun = Instant::now();
+    run(name, Operator::install(&[]), test).await;
+}
+
+/// Like [`scene`], but begins with the operator of the last release.
+///
+/// # Panics
+/// Panics if the test fails.
+pub async fn scene_of_release(name: &str, test: impl AsyncFnOnce(&Namespace) -> Ended) {
+    run(name, Operator::install_released(), test).await;
+}
+
+async fn run(
+    name: &str,
+    install: impl Future<Output = Result<(), CommandError>>,
+    test: impl AsyncFnOnce(&Namespace) -> Ended,
+) {
+    let (running, begun) = (OPERATOR.read().await, Instant::now());
     let prepared = async {
-        Operator::install(&[]).await?;
+        install.await?;
         Namespace::create(name).await
     };
     let namespace = prepared.await.unwrap_or_else(|error| panic!("{name}: setup failed: {error}"));
     let why = match AssertUnwindSafe(test(&namespace)).catch_unwind().await {
         Ok(Ok(())) => {
-            namespace.delete().await.unwrap_or_else(|error| panic!("{name}: cleanup failed: {error}"));
+            let deleted = match std::env::var_os(OVERLAP) {
+                Some(_) => namespace.begin_to_delete().await,
+                None => namespace.delete().await,
+            };
+            deleted.unwrap_or_else(|error| panic!("{name}: cleanup failed: {error}"));
             println!("{name}: passed in {} s", begun.elapsed().as_secs());
             return;
         }
@@ -40,7 +67,9 @@ pub async fn scene(name: &str, test: impl AsyncFnOnce(&Namespace) -> Ended) {
     };
     let folder = std::env::var_os("KVCLUSTER_E2E_LOGS").map_or_else(std::env::temp_dir, PathBuf::from);
     let kept = namespace.collect(&folder).await;
+    drop(running);
     if std::env::var_os(KEEP).is_none() {
+        let _alone = OPERATOR.write().await;
         let cleaned = async {
             namespace.delete().await?;
             Operator::uninstall().await?;

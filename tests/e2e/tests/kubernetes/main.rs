@@ -1,5 +1,6 @@
-//! Tests on a real Kubernetes. dev/e2e starts the cluster and runs them one after the other. The short set is the
-//! modules named `short`; the full set is everything except `measure`.
+//! Tests on a real Kubernetes. dev/e2e starts the cluster and runs them one after the other. The full set is
+//! everything except `measure`. The short set is the modules named `short` and `concurrent_short`. In that set, the tests in
+//! `concurrent_short` run side by side, so they must neither change the operator nor check latencies.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
 
@@ -11,6 +12,7 @@ mod etcd;
 mod faults;
 mod life;
 mod maintenance;
+mod manifests;
 mod measure;
 mod operator;
 mod outages;
@@ -21,6 +23,7 @@ mod regions;
 mod security;
 mod short;
 mod sql;
+mod upgrade;
 
 use e2e::kube::Ended;
 use e2e::load::Report;

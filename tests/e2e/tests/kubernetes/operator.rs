@@ -9,7 +9,7 @@ use tokio::process::Command;
 use tokio::time::sleep;
 
 use crate::assert_undisturbed;
-use crate::short::dry_run;
+use crate::manifests::dry_run;
 
 #[tokio::test]
 async fn an_idle_cluster_causes_no_writes() {

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::time::Instant;
 
-use e2e::kube::{KvCluster, LoadPod, Operator, Placement, image, repository, scene};
+use e2e::kube::{KvCluster, LoadPod, Operator, Placement, image, scene_of_release};
 use e2e::load::{SCANNED_KEYS, own_prefix, shared_key};
 use serde_json::json;
 use tokio::process::Command;
@@ -71,12 +71,8 @@ async fn a_cluster_holds_more_than_one_of_its_volumes() {
 
 /// `storage` has further lines for that part of the spec.
 async fn grow_repair_drain_and_shrink(name: &str, value_bytes: u64, storage: &str) {
-    scene(name, async |namespace| {
-        Operator::uninstall().await?;
-        Operator::install_released().await?;
-        let released = format!("{}:released", repository("kv-node"));
-        let cluster = KvCluster::apply_image(namespace, "kv", 3, &released, storage).await?;
-        cluster.wait_available(180).await?;
+    scene_of_release(name, async |namespace| {
+        let cluster = KvCluster::released(namespace, storage).await?;
         let load = LoadPod::start_scanning(namespace, "load", &cluster.endpoint(), 100).await?;
         load.fill(&cluster.endpoint(), VALUES, SMALL).await?;
 
@@ -93,6 +89,7 @@ async fn grow_repair_drain_and_shrink(name: &str, value_bytes: u64, storage: &st
         };
 
         Operator::install(&[]).await?;
+        cluster.wait_for_current_operator().await?;
         cluster.patch(&json!({ "spec": { "image": image("kv-node") } }).to_string()).await?;
         cluster.wait("condition=Ready", 300).await?;
         let layout = json!({ "spec": { "replication": 3, "ranges": { "splitAt": split_keys() } } });

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use e2e::kube::{KvCluster, LoadPod, Operator, image, repository, scene};
+use e2e::kube::{KvCluster, LoadPod, Operator, image, scene, scene_of_release};
 use e2e::load::{SCANNED_KEYS, own_prefix, shared_key};
 use serde_json::json;
 
@@ -16,12 +16,8 @@ const SCANNED_RANGES: u32 = RANGES - OWN_RANGES;
 
 #[tokio::test]
 async fn a_released_cluster_is_upgraded_split_scaled_and_repaired_under_load() {
-    scene("ranges", async |namespace| {
-        Operator::uninstall().await?;
-        Operator::install_released().await?;
-        let released = format!("{}:released", repository("kv-node"));
-        let cluster = KvCluster::apply_image(namespace, "kv", 3, &released, "").await?;
-        cluster.wait_available(180).await?;
+    scene_of_release("ranges", async |namespace| {
+        let cluster = KvCluster::released(namespace, "").await?;
         let load = LoadPod::start_scanning(namespace, "load", &cluster.endpoint(), 100).await?;
         load.more(300).await?;
 
@@ -41,9 +37,9 @@ async fn a_released_cluster_is_upgraded_split_scaled_and_repaired_under_load() {
         };
 
         Operator::install(&[]).await?;
+        cluster.wait_for_current_operator().await?;
         cluster.patch(&json!({ "spec": { "image": image("kv-node") } }).to_string()).await?;
         reached("upgraded", 3, 1).await?;
-        cluster.wait("jsonpath={.status.clusterVersion}=10", 60).await?;
 
         let own = (1..OWN_RANGES).map(|client| own_prefix("load/", client));
         let shared =

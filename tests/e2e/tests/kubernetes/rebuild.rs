@@ -1,7 +1,7 @@
 //! The loss of a whole namespace.
 
 /// It belongs to the short set.
-mod short {
+mod concurrent_short {
     use e2e::kube::{KvCluster, Namespace, scene};
     use serde_json::{Value, json};
     use tls::certificates::Authority;

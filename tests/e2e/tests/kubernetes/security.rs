@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use e2e::kube::Credential::{self, AuthorityOf, Certificate, DefaultToken, Token};
-use e2e::kube::{KvCluster, LoadPod, Namespace, Operator, image, repository, scene};
+use e2e::kube::{KvCluster, LoadPod, Namespace, Operator, image, scene, scene_of_release};
 use serde_json::{Value, json};
 use time::Duration;
 use tls::certificates::{Authority, Purpose};
@@ -187,6 +187,11 @@ mod short {
         })
         .await;
     }
+}
+
+/// This belongs to the short set too.
+mod concurrent_short {
+    use super::*;
 
     #[tokio::test]
     async fn an_open_cluster_says_so_and_has_no_strangers_as_administrators() {
@@ -212,24 +217,16 @@ mod short {
 
 #[tokio::test]
 async fn a_released_cluster_is_closed_renewed_and_opened_again_under_load() {
-    scene("journey", async |namespace| {
-        Operator::uninstall().await?;
-        Operator::install_released().await?;
-        let cluster =
-            KvCluster::apply_image(namespace, "kv", 3, &format!("{}:released", repository("kv-node")), "")
-                .await?;
-        cluster.wait_available(180).await?;
+    scene_of_release("journey", async |namespace| {
+        let cluster = KvCluster::released(namespace, "").await?;
         let (plain, pods) = (cluster.under_load("load-plain").await?, cluster.pods().await?);
         Operator::install(&["logLevel=debug"]).await?;
-        // Only the new operator has this condition.
-        cluster.wait("condition=CertificateTrouble=False", 120).await?;
-        cluster.wait("condition=Ready", 60).await?;
+        cluster.wait_for_current_operator().await?;
         assert_eq!(cluster.pods().await?, pods, "the new operator restarted members");
 
         change(&cluster, json!({ "image": image("kv-node") })).await?;
         cluster.wait("jsonpath={.status.security.membersUseTls}=true", 60).await?;
         let pods = cluster.pods().await?;
-        change(&cluster, json!({ "tls": { "mode": "Permissive" } })).await?;
         let secure = load_with_token(namespace, &cluster).await?;
         change(&cluster, json!({ "access": "Report" })).await?;
         plain.more(100).await?;

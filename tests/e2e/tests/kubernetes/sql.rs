@@ -148,3 +148,32 @@ async fn pgbench_keeps_its_balances_through_builds_scaling_and_kills() {
     })
     .await;
 }
+
+/// It belongs to the short set.
+mod concurrent_short {
+    use super::*;
+
+    #[tokio::test]
+    async fn tables_outlive_their_gateways() {
+        scene("gateways", async |namespace| {
+            let cluster = KvCluster::with_defaults(namespace, 1, "sql: {}").await?;
+            cluster.wait("condition=Ready", 240).await?;
+            let (sql, old) = (Sql::of(namespace).await?, gateways(namespace).await);
+            assert_eq!(old.len(), 2, "{old:?}");
+            sql.query("CREATE TABLE orders (id serial PRIMARY KEY, item text)").await;
+            sql.query("INSERT INTO orders (item) SELECT 'tea' FROM generate_series(1, 100)").await;
+            sql.query("CREATE INDEX by_item ON orders (item)").await;
+
+            cluster.patch(r#"{"spec": {"sql": {"resources": {"limits": {"memory": "600Mi"}}}}}"#).await?;
+            cluster.wait("condition=Ready", 240).await?;
+            for pod in old {
+                namespace.wait(&format!("pod/{pod}"), "delete", 120).await?;
+            }
+            sql.query("INSERT INTO orders (item) VALUES ('milk')").await;
+            assert_eq!(sql.query("SELECT count(DISTINCT id) FROM orders").await, "101");
+            assert_eq!(sql.query("CALL kv_check()").await, "by_item|101");
+            Ok(())
+        })
+        .await;
+    }
+}
