@@ -6,6 +6,8 @@ use testing::network::{Distances, Network, Region};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::etcd::calls::soon;
+
 const TRIP: Duration = Duration::from_millis(200);
 
 /// Connects to a server in A through a proxy that takes callers for C once they have sent a `C`. Returns both ends.
@@ -33,17 +35,22 @@ async fn both_directions_are_delayed_once_the_caller_is_known() {
 }
 
 #[tokio::test]
-async fn a_delay_does_not_limit_the_rate_and_loses_nothing_at_the_end() {
+async fn a_delay_does_not_limit_the_rate() {
+    let network = Network::new(Distances([Duration::from_hours(1); 3])).unwrap();
+    let (mut client, _server) = connected(&network).await;
+    // This is more than the buffers of the sockets hold, and none of it arrives during the test.
+    soon(client.write_all(&vec![b'C'; 48 << 20])).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_delay_loses_nothing_at_the_end() {
     let network = Network::new(Distances([TRIP; 3])).unwrap();
     let (mut client, mut server) = connected(&network).await;
     let (sent, mut received) = (Vec::from_iter(0..=250_u8).repeat(64 << 10), Vec::new());
-    let begun = Instant::now();
     let send = async {
         client.write_all(&sent).await.unwrap();
         drop(client);
     };
     tokio::join!(send, server.read_to_end(&mut received)).1.unwrap();
     assert!(received == sent, "{} of {} bytes", received.len(), sent.len());
-    // One chunk after another would take 25 s.
-    assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
 }

@@ -1,7 +1,7 @@
 //! A bank with ten accounts. Transfers are transactions, so the balances always add up to zero.
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -31,7 +31,7 @@ fn balance(value: Option<Bytes>) -> i64 {
 
 /// What the clients have been told.
 #[derive(Default)]
-pub struct Books {
+struct Books {
     balances: [Cell<i64>; ACCOUNTS],
     transfers: Cell<u64>,
     /// The snapshots that were checked on each node.
@@ -58,7 +58,7 @@ impl Books {
     }
 
     /// Lets eight tellers make transfers until the books are closed.
-    pub async fn tell(&self, client: &Client) {
+    async fn tell(&self, client: &Client) {
         let teller = async |_| {
             while !self.closed.get() {
                 self.transfer(client).await;
@@ -67,7 +67,7 @@ impl Books {
         join_all((0..8).map(teller)).await;
     }
 
-    pub fn close(&self) {
+    fn close(&self) {
         self.closed.set(true);
     }
 
@@ -91,7 +91,7 @@ impl Books {
     }
 
     /// Waits for more transfers, and for more audits on each of these nodes.
-    pub async fn more(&self, nodes: &[usize]) {
+    async fn more(&self, nodes: &[usize]) {
         let counts = nodes.iter().map(|node| &self.audits[node - 1]).chain([&self.transfers]);
         let goals: Vec<_> = counts.map(|count| (count, count.get() + 20)).collect();
         let look = async || goals.iter().all(|(count, goal)| count.get() >= *goal).then_some(());
@@ -99,7 +99,7 @@ impl Books {
     }
 
     /// Fails if a transfer was lost or made twice.
-    pub async fn check(&self, client: &Client) {
+    async fn check(&self, client: &Client) {
         assert_eq!(balances(client).await, self.balances.each_ref().map(Cell::get));
     }
 }
@@ -132,7 +132,7 @@ async fn balances(client: &Client) -> [i64; ACCOUNTS] {
     read.await.unwrap().value
 }
 
-pub async fn connect(cluster: &Cluster) -> Client {
+async fn connect(cluster: &Cluster) -> Client {
     let endpoints = cluster.nodes.iter().map(|node| node.client_address().to_string());
     Client::connect(endpoints).await.unwrap().with_deadline(DEADLINE)
 }
@@ -146,7 +146,7 @@ pub fn locks(node: &NodeProcess) -> Option<u64> {
 }
 
 /// Makes each node the leader of some accounts.
-pub async fn spread(cluster: &Cluster) {
+async fn spread(cluster: &Cluster) {
     cluster.split("account/3").await;
     cluster.split("account/6").await;
     for (start, node) in [("", 1), ("account/3", 2), ("account/6", 3)] {
@@ -193,31 +193,32 @@ async fn totals_hold_and_transfers_happen_once_despite_faults() {
     say(&format!("bank: {} transfers and {audits} snapshots checked", books.transfers.get()));
 }
 
-/// Lets 56 writers and 8 readers compete for longer than a transaction may take.
+/// Lets 56 writers and 8 readers compete. Each transaction must end before the others have made five transfers for each
+/// client.
 async fn compete(ranges: &str, client: &Client, books: &Books) {
-    const LIMIT: Duration = Duration::from_secs(2);
-    let end = Instant::now() + LIMIT;
-    let clients = (0..64).map(async |number| {
-        let mut times = Vec::new();
-        while Instant::now() < end {
-            let begun = Instant::now();
+    const CLIENTS: u64 = 64;
+    const TRANSFERS: u64 = 5 * CLIENTS;
+    let end = books.transfers.get() + TRANSFERS;
+    let clients = (0..CLIENTS).map(async |number| {
+        let mut most = 0;
+        while let before = books.transfers.get()
+            && before < end
+        {
             if number % 8 == 0 {
                 assert_eq!(balances(client).await.iter().sum::<i64>(), 0);
             } else {
                 books.transfer(client).await;
             }
-            times.push(begun.elapsed());
+            most = most.max(books.transfers.get() - before);
         }
-        times
+        most
     });
-    let times = join_all(clients).await.concat();
-    let longest = *times.iter().max().unwrap();
+    let most = join_all(clients).await.into_iter().max().unwrap();
     say(&format!(
-        "64 clients on ten keys, {ranges}: the longest of {} transactions took {longest:.2?}",
-        times.len()
+        "{CLIENTS} clients on ten keys, {ranges}: at most {most} transfers ended during a transaction"
     ));
     books.check(client).await;
-    assert!(longest < LIMIT, "a transaction has starved");
+    assert!(most < TRANSFERS, "a transaction has starved");
 }
 
 #[tokio::test]
