@@ -21,8 +21,8 @@ pub fn put_with_ttl(key: &str, ttl_millis: u64) -> WriteRequest {
 
 /// Returns a request that renews a lease.
 #[must_use]
-pub fn keep_alive(key: &'static str, version: u64) -> KeepAliveRequest {
-    KeepAliveRequest { key: key.into(), version, ..KeepAliveRequest::default() }
+pub fn keep_alive(key: &str, version: u64) -> KeepAliveRequest {
+    KeepAliveRequest { key: key.to_owned().into(), version, ..KeepAliveRequest::default() }
 }
 
 /// Returns a request for the changes to one key.

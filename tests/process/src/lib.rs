@@ -30,7 +30,7 @@ pub use load::{Load, Seen};
 pub use memory_cap::MemoryCap;
 pub use proxy::Proxies;
 pub use strace::BadSyncs;
-pub use verify::verify;
+pub use verify::{open_installs, unapplied_entries, verify};
 pub use wire::refusal;
 
 /// Prints a line that also shows up if the test passes. The test harness would capture the output of `println!`.
@@ -39,31 +39,13 @@ pub fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-/// A released version. Both call themselves 0.1.0.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Release {
-    /// The first, which writes format 1.
-    OneRange,
-    /// The second, which writes format 2: ranges, transactions and policies.
-    Ranges,
-}
-
-impl Release {
-    /// The oldest first.
-    pub const ALL: [Release; 2] = [Release::OneRange, Release::Ranges];
-
-    /// Returns the path of one of its programs. If `dev/released` has not built it, prints that the test is skipped.
-    #[must_use]
-    pub fn program(self, name: &str) -> Option<PathBuf> {
-        let commit = match self {
-            Release::OneRange => "cbc25bb",
-            Release::Ranges => "c61ad86",
-        };
-        let path = std::env::var_os("KVCLUSTER_CACHE").map(|cache| PathBuf::from(cache).join("released"));
-        let path = path.map(|folder| folder.join(commit).join(name)).filter(|path| path.exists());
-        if path.is_none() {
-            say(&format!("{name} of {commit}: SKIPPED, run dev/released to build it"));
-        }
-        path
+/// Returns the kv-node of the last release. If `dev/released` has not built it, prints that the test is skipped.
+#[must_use]
+pub fn released_node() -> Option<PathBuf> {
+    let cache = std::env::var_os("KVCLUSTER_CACHE").map(PathBuf::from);
+    let path = cache.map(|cache| cache.join("released/e38aaa30/kv-node")).filter(|path| path.exists());
+    if path.is_none() {
+        say("kv-node of the last release: SKIPPED, run dev/released to build it");
     }
+    path
 }

@@ -74,6 +74,21 @@ pub async fn verify(fault: &str, cluster: &mut Cluster, members: &[u64], mut see
     ));
 }
 
+/// Returns the number of snapshots that a stopped node was installing.
+#[must_use]
+pub fn open_installs(node: &NodeProcess) -> usize {
+    let log = open_log(node);
+    log.reader().replicas().unwrap().iter().filter(|(_, replica)| replica.intent.is_some()).count()
+}
+
+/// Returns the number of log entries that the engine of a stopped node lacks.
+#[must_use]
+pub fn unapplied_entries(node: &NodeProcess) -> u64 {
+    let (log, engine) = (open_log(node), open_engine(node));
+    let replicas = log.reader().replicas().unwrap();
+    replicas.iter().map(|(range, log)| log.last.0 - state(&engine, *range).applied().position.index.0).sum()
+}
+
 /// Executes the commands of all ranges in the order of their timestamps.
 fn model(fault: &str, entries: &BTreeMap<RangeId, Vec<Entry>>) -> (Model, Rules) {
     let mut commands = Vec::new();

@@ -8,5 +8,6 @@ mod faults;
 mod manual;
 mod regions;
 mod relay;
+mod samples;
 mod security;
 mod tutorial;

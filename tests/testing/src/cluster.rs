@@ -63,6 +63,22 @@ impl Cluster {
         cluster
     }
 
+    /// Prepares nodes on existing data, without starting them. `folder` has the data of node 1 in `node-1/data`, and so
+    /// on. The nodes get free ports, and are told where their peers are now.
+    #[must_use]
+    pub fn on_data(folder: TempDir, nodes: usize, options: Options) -> Self {
+        let mut cluster = Self { nodes: Vec::new(), folder, options };
+        for _ in 0..nodes {
+            cluster.prepare_process();
+        }
+        let peers = (1..).zip(&cluster.nodes).map(|(id, node)| format!("{id}={}", node.peer_address()));
+        let flag = format!("--peer-addresses={}", Vec::from_iter(peers).join(","));
+        for node in &mut cluster.nodes {
+            node.options.flags.push(flag.clone());
+        }
+        cluster
+    }
+
     /// Starts another node with an empty disk. It is not a member yet.
     pub async fn add_process(&mut self) -> NodeStatusResponse {
         self.prepare_process();

@@ -8,9 +8,8 @@ use etcd_proto::etcdserverpb::auth_client::AuthClient;
 use etcd_proto::etcdserverpb::cluster_client::ClusterClient;
 use etcd_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_proto::etcdserverpb::*;
-use process_tests::Release;
 use proto::v1::kv_client::KvClient;
-use testing::{Cluster, Etcd, Options, wait_until};
+use testing::{Cluster, Etcd, Options};
 use tonic::Code;
 use tonic::transport::Endpoint;
 
@@ -80,28 +79,4 @@ async fn a_list_of_endpoints_may_stand_in_for_the_authority() {
         }
     };
     assert!(body.contains("3.7.0"), "{body}");
-}
-
-#[tokio::test]
-async fn writes_wait_for_the_upgrade_of_the_last_member() {
-    let Some(program) = Release::Ranges.program("kv-node") else { return };
-    let mut cluster = Cluster::start(3, Options { program: Some(program), ..Options::default() }).await;
-    for node in 1..=3 {
-        let process = cluster.node_mut(node);
-        process.stop().await;
-        (process.options.program, process.options.etcd) = (None, true);
-        process.start();
-        process.wait_live().await;
-        if node == 2 {
-            // Under a leader of either version.
-            for leader in [3, 2] {
-                crate::faults::lead(&cluster, leader).await;
-                let error = cluster.node(1).etcd().kv().put(put("a", "")).await.unwrap_err();
-                assert!(error.message().contains("upgrade"), "{error:?}");
-            }
-        }
-    }
-    cluster.wait_upgraded().await;
-    let written = async || cluster.node(1).etcd().kv().put(put("a", "")).await.ok();
-    assert_eq!(revision(wait_until("a write", written).await.into_inner().header), 2);
 }

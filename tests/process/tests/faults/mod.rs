@@ -1,6 +1,6 @@
 //! Injects faults into real nodes under load. Only one test runs at a time, since each needs the whole machine.
 
-mod bank;
+pub mod bank;
 mod disk;
 mod failover;
 mod full;
@@ -8,7 +8,6 @@ mod growth;
 mod kill;
 mod leases;
 mod mirror;
-mod new_calls;
 mod partition;
 mod pause;
 mod placement;

@@ -1,7 +1,6 @@
 //! What a client sees does not depend on keys, sessions and holds of others.
 
 use std::fs;
-use std::process::Command;
 
 use bytes::Bytes;
 use proto::v1::condition::Test;
@@ -143,16 +142,6 @@ async fn sessions_and_holds_belong_to_their_callers_on_every_node() {
         }
     }
     bank.release_hold(release).await.unwrap();
-}
-
-#[tokio::test]
-async fn the_released_client_takes_a_refusal_as_final() {
-    let Some(kvctl) = process_tests::Release::OneRange.program("kvctl") else { return };
-    let site = Site::enforced(1, &[]).await;
-    let address = site.cluster.node(1).client_address().to_string();
-    let released = Command::new(kvctl).args(["-e", &address, "put", "k", "v"]).output().unwrap();
-    assert_eq!(released.status.code(), Some(2));
-    assert!(String::from_utf8(released.stderr).unwrap().contains("anonymous may not write"));
 }
 
 #[tokio::test]

@@ -271,18 +271,3 @@ async fn modes_wait_for_a_member_without_a_certificate() {
     other.start();
     site.apply(policy).await;
 }
-
-#[tokio::test]
-async fn the_released_version_refuses_data_with_a_policy_and_leaves_it_usable() {
-    let Some(program) = process_tests::Release::OneRange.program("kv-node") else { return };
-    let mut site = Site::enforced(1, &[]).await;
-    let node = site.cluster.node_mut(1);
-    node.stop().await;
-    let current =
-        std::mem::replace(&mut node.options, Options { program: Some(program), ..Options::default() });
-    node.start();
-    assert_eq!(node.wait().await.code(), Some(73));
-    node.options = current;
-    node.start();
-    wait_until("the node serves again", async || node.kv().get(get("any")).await.ok()).await;
-}
