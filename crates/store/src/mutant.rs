@@ -362,6 +362,20 @@ mutants::mutants! {
     TakesOutdatedTimer,
     /// A leader takes over the timer of a follower, although a keep-alive has reset its own.
     LeaderTakesTimer,
+    /// A replica stores no timers, so a restart of all voters renews every lease.
+    RestartOfAllRenews,
+    /// The stored timers wait for a flush that something else causes.
+    CheckpointIsNotFlushed,
+    /// The stored timer of a lease stays when the lease is renewed.
+    CheckpointSurvivesRenewal,
+    /// The stored timers stay valid when a snapshot is installed.
+    CheckpointSurvivesSnapshot,
+    /// The stored timers stay valid when their leases go to another range and come back.
+    CheckpointSurvivesMerge,
+    /// A start uses the stored timers although they belong to another applied entry.
+    CheckpointOfOtherState,
+    /// Stored timers that are no longer valid become part of the next checkpoint.
+    StaleCheckpointIsRevived,
     /// A lease expires although a transaction has locked its key.
     ExpiryIgnoresLocks,
     /// The holder of a lock writes without the condition on its version. Planted in the simulator's clients.

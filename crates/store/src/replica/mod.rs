@@ -58,6 +58,7 @@ pub(crate) use error::SHORT_MILLIS;
 pub use error::{ExitCode, StoreFault};
 pub(crate) use home::has_proved_fit;
 pub(crate) use key_owners::KeyOwners;
+pub(crate) use leases::{checkpoint_period, delete_checkpoint};
 pub(crate) use oracle::Prefetched;
 pub use outbox::Outbox;
 pub use pause::Pause;
@@ -82,7 +83,7 @@ use self::etcd::EtcdGc;
 use self::gc::Gc;
 use self::group::{LogSize, Quiescence, RaftGroup};
 use self::leadership::Leadership;
-use self::leases::{Inquiry, Timers};
+use self::leases::{Checkpoint, Inquiry, Timers};
 use self::requests::Pending;
 use self::reshape::Size;
 use self::snapshots::Snapshots;
@@ -101,6 +102,7 @@ pub struct Replica {
     tombstone_spans: TombstoneSpans,
     timers: Timers,
     inquiry: Inquiry,
+    checkpoint: Checkpoint,
     quiescence: Quiescence,
     snapshots: Snapshots,
     gc: Gc,
@@ -132,6 +134,7 @@ impl Replica {
             tombstone_spans: TombstoneSpans::new(settings.tombstone_span_keys),
             timers: Timers::start(&state, now.time),
             inquiry: Inquiry::default(),
+            checkpoint: Checkpoint::new(now.time),
             // After a start, the store wakes the user ranges in turn.
             quiescence: Quiescence::new(
                 state.kind().may_quiesce() && state.is_initialized(),
@@ -423,6 +426,10 @@ impl Replica {
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
         self.note_changes(context, &applied, was_reshaped, out);
+        if was_reshaped && !mutant::planted(mutant::Mutant::CheckpointSurvivesMerge) {
+            self.checkpoint.abandon();
+        }
+        self.checkpoint.applied(&self.state, context.now.time, &mut applied);
         self.tombstone_spans.applied(&applied.batch);
         let (torn, batch) = mutant::tear(applied.batch);
         torn.map(|torn| context.engine.write(torn)).transpose()?;

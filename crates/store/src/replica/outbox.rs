@@ -157,15 +157,18 @@ pub(crate) struct AppliedWork {
     pub(crate) removals: usize,
     /// Whether an entry replaced the policy, or changed the members of a cluster that has a policy.
     pub(crate) access_changed: bool,
+    /// Whether a replica has written a checkpoint of its leases, which only a flush makes durable.
+    pub(crate) has_checkpoint: bool,
 }
 
 impl AppliedWork {
-    fn append(&mut self, Self { entries, bytes, effort, removals, access_changed }: Self) {
+    fn append(&mut self, Self { entries, bytes, effort, removals, access_changed, has_checkpoint }: Self) {
         self.entries += entries;
         self.bytes += bytes;
         self.effort += effort;
         self.removals += removals;
         self.access_changed |= access_changed;
+        self.has_checkpoint |= has_checkpoint;
     }
 }
 

@@ -83,6 +83,7 @@ impl Replica {
             self.gc.tell_engine(context, &self.state)?;
         }
         self.limit_recent_changes(context);
+        self.write_checkpoint(context, out)?;
         if self.leads() {
             self.hold_back(context);
             self.split_if_due(context, out)?;

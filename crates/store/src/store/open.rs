@@ -129,7 +129,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             .map_err(|cause| StoreFault::DamagedLog { range, cause })?;
         sizes.retain(|(index, _)| *index <= applied);
         let log = (stored.base.last.index, sizes);
-        let replica = Replica::new(raft, state, &self.settings, start.now, log);
+        let mut replica = Replica::new(raft, state, &self.settings, start.now, log);
+        replica.load_checkpoint(&self.disk.engine().view(), start.now.time)?;
         self.add_replica(stored.replica, replica);
         Ok(())
     }

@@ -172,6 +172,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         let Outbox { network, mut log, clients, applied, scheduler, snapshots, .. } = self.outbox.take();
         self.disk.applied(applied.entries, applied.bytes);
         self.disk.swept(now.time, applied.removals);
+        if applied.has_checkpoint && !planted(Mutant::CheckpointIsNotFlushed) {
+            self.disk.checkpoint_written(now.time, &self.settings);
+        }
         if applied.access_changed {
             // After a crash, the node must not let in callers that it has already locked out.
             self.disk.hurry_flush();

@@ -20,7 +20,7 @@ use crate::cluster::{catches, delete, get, isolate, put, value, written};
 const TTL_MILLIS: u32 = 2_000;
 const UNSPLIT: [&str; 0] = [];
 
-fn put_with_ttl(key: &str, millis: u32) -> Request {
+pub fn put_with_ttl(key: &str, millis: u32) -> Request {
     let (key, ttl) = (bytes(key), Ttl::from_millis(millis).unwrap());
     Request::Write(Write {
         operations: vec![Operation::PutWithTtl { key, value: bytes("v"), ttl }],
@@ -33,7 +33,7 @@ impl World {
         LeaseId { key: bytes(key), version: written(self.routed(put_with_ttl(key, TTL_MILLIS)).unwrap()) }
     }
 
-    fn is_alive(&mut self, lease: &LeaseId) -> bool {
+    pub fn is_alive(&mut self, lease: &LeaseId) -> bool {
         match self.routed(Request::KeepAlive(lease.clone())) {
             Ok(Response::KeptAlive(ttl)) => ttl.is_some(),
             response => panic!("{response:?}"),
@@ -253,6 +253,8 @@ fn a_lease_outlives_a_transaction_that_has_prepared_a_condition_on_it() {
 impl World {
     fn restart(&mut self, at: usize) {
         self.crash(at);
+        // Only the other voters can count this time.
+        self.pass_millis(1_000);
         self.start(at);
         self.settle();
     }
@@ -305,7 +307,7 @@ fn a_rolling_restart_keeps_no_dead_lease_alive() {
         world.pass_millis(1_000);
         for at in 0..3 {
             world.restart(at);
-            world.pass_millis(1_000);
+            world.pass_millis(500);
         }
         world.pass_millis(end.since(world.time).as_millis() as usize - 100);
         assert_eq!(world.leases(), 40);

@@ -13,6 +13,7 @@ mod damage;
 mod etcd;
 mod garbage;
 mod histories;
+mod lease_checkpoints;
 mod leases;
 mod links;
 mod members;

@@ -1,6 +1,6 @@
 //! A replica that has restarted, or installed a snapshot, does not know when its leases were last renewed. It gives each
-//! its whole TTL, which is safe, and then asks the other voters how much is really left. Otherwise a series of restarts
-//! would keep abandoned leases alive.
+//! its whole TTL, or what its [checkpoint](super::checkpoint) says, and then asks the other voters how much is really left.
+//! They also know about the time in which this node was down.
 //!
 //! The answers are durations, so the clocks of the nodes need not agree.
 

@@ -3,15 +3,19 @@
 //! ```text
 //!   timers      when each lease runs out, on every replica
 //!   inquiry     a replica that has lost its timers asks the others for theirs
+//!   checkpoint  it also stores the timers of idle leases, in case all voters lose theirs
 //!   keep_alive  the leader renews leases through the log, which orders renewal and expiry
 //!   expiry      the leader deletes the keys of those that have run out
 //! ```
 
+mod checkpoint;
 mod expiry;
 mod inquiry;
 mod keep_alive;
 mod timers;
 
+pub(super) use checkpoint::Checkpoint;
+pub(crate) use checkpoint::{checkpoint_period, delete_checkpoint};
 pub(super) use expiry::Expiry;
 pub(super) use inquiry::Inquiry;
 pub(super) use keep_alive::KeepAlives;

@@ -96,6 +96,9 @@ impl Replica {
         }
         self.timers.start_missing(&self.state, context.now.time);
         self.inquiry = Inquiry::default();
+        if !planted(Mutant::CheckpointSurvivesSnapshot) {
+            self.checkpoint.abandon();
+        }
         if planted(Mutant::RecordsLostInSnapshot) {
             self.state.forget_records();
         }

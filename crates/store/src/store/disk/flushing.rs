@@ -59,6 +59,11 @@ impl Flushing {
         }
     }
 
+    /// Returns when the last flush began.
+    pub(super) fn begun(&self) -> Time {
+        self.begun
+    }
+
     /// Makes the next flush begin as soon as possible.
     pub(super) fn hurry(&mut self) {
         self.is_urgent = true;

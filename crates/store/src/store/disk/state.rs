@@ -6,7 +6,7 @@ use storage::log_store::{LogBatch, LogItem};
 
 use super::flushing::Flushing;
 use super::log_writes::{BatchSeq, LogWrites};
-use crate::replica::Settings;
+use crate::replica::{Settings, checkpoint_period};
 
 /// Both kinds of storage. The caller of the store writes the log and flushes the engine; this tracks how far it is.
 #[derive(Debug)]
@@ -14,13 +14,21 @@ pub(crate) struct Disk<L, E> {
     log: L,
     engine: E,
     writes: LogWrites,
+    opened_at: Time,
     synced_at: Time,
     flushing: Flushing,
 }
 
 impl<L, E> Disk<L, E> {
     pub(crate) fn new(log: L, engine: E, now: Time) -> Self {
-        Self { log, engine, writes: LogWrites::new(), synced_at: Time::ZERO, flushing: Flushing::new(now) }
+        Self {
+            log,
+            engine,
+            writes: LogWrites::new(),
+            opened_at: now,
+            synced_at: Time::ZERO,
+            flushing: Flushing::new(now),
+        }
     }
 
     pub(crate) fn log(&self) -> &L {
@@ -69,6 +77,13 @@ impl<L, E> Disk<L, E> {
     /// Counts the keys that sweeps have removed from the engine.
     pub(crate) fn swept(&mut self, now: Time, removals: usize) {
         self.flushing.swept(now, removals);
+    }
+
+    /// Notes that a checkpoint of leases was written, and has it flushed if the last flush is long enough ago.
+    pub(crate) fn checkpoint_written(&mut self, now: Time, settings: &Settings) {
+        if now.since(self.flushing.begun()) >= checkpoint_period(now.since(self.opened_at), settings) {
+            self.flushing.hurry_unless_under_way();
+        }
     }
 
     /// Makes the next flush begin as soon as possible.

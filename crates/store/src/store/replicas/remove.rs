@@ -7,7 +7,7 @@ use storage::log_store::LogReader;
 use super::state::Verdict;
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
-use crate::replica::Now;
+use crate::replica::{Now, delete_checkpoint};
 use crate::store::Store;
 use crate::store::disk::mirror;
 
@@ -52,7 +52,10 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         self.visit(now, range, |replica, context, out| replica.retire(context, out));
         let Some(id) = self.replicas.remove(range) else { return };
         self.counters.removed_replicas += 1;
-        let noted = mirror::write_removed(self.disk.engine(), range, id);
+        let engine = self.disk.engine();
+        let noted = delete_checkpoint(&engine.view(), range)
+            .and_then(|batch| engine.write(batch))
+            .and_then(|()| mirror::write_removed(engine, range, id));
         self.fail(noted.map_err(Into::into));
         self.disk.hurry_flush();
         if planted(Mutant::MarkedBeforeFlush) {
