@@ -135,7 +135,7 @@ pub enum Command {
     },
     /// Delete a range of keys
     #[command(
-        after_help = "The tables and roles of SQL stay, also with --all, unless the range starts at one of their keys. \
+        after_help = "The tables and roles of SQL stay, also with --all, unless you give --paged and a range that starts among their keys. \
         To delete them all, run `kvctl --hex del-range --paged --prefix ff73716c2f`."
     )]
     DelRange(DelRange),

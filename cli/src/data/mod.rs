@@ -9,8 +9,7 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use kvcluster::{
-    Client, ConditionFailure, Consistency, DeleteRangeResponse, Error, ReadFrom, Row, Test, Unsettled,
-    VersionedValue, Write,
+    Client, ConditionFailure, Consistency, Error, ReadFrom, Row, Test, Unsettled, VersionedValue, Write,
 };
 
 use self::args::{Cas, DelRange, Freshness, Get, Put, Scan, Span};
@@ -206,6 +205,11 @@ pub async fn delete_range(
     args: DelRange,
 ) -> Result<ExitCode, Failure> {
     let span = explicit_span(&args.span, format)?;
+    if !args.paged && span.bounds().0.starts_with(proto::sql::PREFIX) {
+        return Err(Failure::Usage(
+            "the keys of SQL can only be deleted page by page: add --paged".to_owned(),
+        ));
+    }
     let client = connect(connection).await?;
     let deleted = if args.paged {
         let deleted = delete_pages(&client, span).await?;
@@ -222,7 +226,6 @@ pub async fn delete_range(
 /// Deletes a range page by page. Each page is read in its current state, because a snapshot from the time of the first
 /// page would be too old after ten minutes.
 async fn delete_pages(client: &Client, scan: kvcluster::Scan) -> Result<u64, Failure> {
-    // The nodes would take a page that starts at a key of SQL for a request to delete those keys.
     let mut rest = VecDeque::from_iter(writable_scans(&scan));
     let (mut deleted, mut limit) = (0, 0);
     while let Some(scan) = rest.pop_front() {
@@ -244,7 +247,9 @@ async fn delete_pages(client: &Client, scan: kvcluster::Scan) -> Result<u64, Fai
 /// Returns scans of the keys in a range, without those of SQL unless the range starts at one.
 pub fn writable_scans(range: &kvcluster::Scan) -> impl Iterator<Item = kvcluster::Scan> + use<> {
     let (start, end) = range.bounds();
-    proto::sql::writable_ranges(start, end).map(|(start, end)| kvcluster::Scan::range(start, end).keys_only())
+    proto::sql::writable_ranges(start, end)
+        .into_iter()
+        .map(|(start, end)| kvcluster::Scan::range(start, end).keys_only())
 }
 
 /// Deletes one page, and returns the number of deleted keys and the rest of the range. At most `limit` keys are deleted
@@ -259,15 +264,22 @@ async fn delete_page(
         let page = client.scan(&scan.clone().limit(*limit)).await?;
         let page_end = page.resume.clone().unwrap_or_else(|| end.clone());
         let deleted = match page.rows.first() {
-            Some(first) => client.delete_range(first.key.clone(), page_end).await,
-            None => Ok(DeleteRangeResponse::default()),
+            // A range delete would leave out the keys of SQL.
+            Some(first) if first.key.starts_with(proto::sql::PREFIX) => {
+                let deletes = page.rows.iter().fold(Write::new(), |write, row| write.delete(row.key.clone()));
+                client.write(deletes).await.map(|response| response.deleted)
+            }
+            Some(first) => {
+                client.delete_range(first.key.clone(), page_end).await.map(|response| response.deleted)
+            }
+            None => Ok(0),
         };
         match deleted {
             // The settings of the nodes may allow more keys on a page than in one deletion.
             Err(Error::TooLarge { .. }) if page.rows.len() > 1 => *limit = page.rows.len() as u64 / 2,
             deleted => {
                 let rest = page.resume.map(|resume| kvcluster::Scan::range(resume, end).keys_only());
-                return Ok((deleted?.deleted, rest));
+                return Ok((deleted?, rest));
             }
         }
     }

@@ -43,8 +43,22 @@ async fn range_deletes_spare_them() {
         let read = kvctl_with(nodes, &["--hex", "txn"], script.as_bytes());
         assert!(read.success().contains(&format!("{}\t01", SQL[1])));
         assert_eq!(keys(nodes), SQL);
+        assert!(kvctl(nodes, &["--hex", "del-range", "--prefix", PREFIX]).errors.contains("--paged"));
         assert_eq!(run(nodes, &["del-range", "--paged", "--prefix", PREFIX]), "2 keys removed\n");
     }
+}
+
+#[tokio::test]
+async fn a_program_that_deletes_the_pages_of_a_scan_spares_them() {
+    let cluster = Cluster::start(1, Options::default()).await;
+    let nodes = &cluster.nodes;
+    run(nodes, &["ranges", "split", SQL[0], SQL[1], "ff73716c30"]);
+    fill(nodes);
+    let pages = [NATIVE[0], NATIVE[1], SQL[0], SQL[1], "\"\""];
+    for [start, end] in pages.array_windows() {
+        kvctl_with(nodes, &["--hex", "write"], format!("delete-range {start} {end}\n").as_bytes()).success();
+    }
+    assert_eq!(keys(nodes), SQL);
 }
 
 #[tokio::test]

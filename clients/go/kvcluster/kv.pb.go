@@ -1862,7 +1862,7 @@ func (x *DeleteOperation) GetKey() []byte {
 	return nil
 }
 
-// Deletes all keys in a range. The keys of SQL, which begin with "\xffsql/", are left out unless `start` is one of them.
+// Deletes all keys in a range. The keys of SQL, which begin with "\xffsql/", are always left out.
 // A range that goes on beyond the keys that are left out counts as two operations.
 type DeleteRangeOperation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`

@@ -76,8 +76,7 @@ type KvClient interface {
 	// Deletes a key.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-	// The keys of SQL, which begin with "\xffsql/", are left out unless the start of the range is one of them. So
-	// if you delete the pages of a scan one by one, skip those keys yourself.
+	// The keys of SQL, which begin with "\xffsql/", are always left out.
 	DeleteRange(ctx context.Context, in *DeleteRangeRequest, opts ...grpc.CallOption) (*DeleteRangeResponse, error)
 	// Returns one page of the keys in a range, in ascending or descending order.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
@@ -382,8 +381,7 @@ type KvServer interface {
 	// Deletes a key.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-	// The keys of SQL, which begin with "\xffsql/", are left out unless the start of the range is one of them. So
-	// if you delete the pages of a scan one by one, skip those keys yourself.
+	// The keys of SQL, which begin with "\xffsql/", are always left out.
 	DeleteRange(context.Context, *DeleteRangeRequest) (*DeleteRangeResponse, error)
 	// Returns one page of the keys in a range, in ascending or descending order.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)

@@ -37,8 +37,8 @@ impl Changes {
 
     pub(super) fn clear(&mut self, start: Bytes, end: Bytes) {
         self.backwards |= !end.is_empty() && start > end;
-        // The node would leave out SQL's keys too, but not from a span that `to_write` has cut at one of them.
-        for (start, end) in proto::sql::writable_ranges(start, end) {
+        // The nodes leave out SQL's keys, so the reads of the transaction must still find them.
+        for (start, end) in proto::sql::deletable_ranges(start, end) {
             for key in Vec::from_iter(self.within(&start, &end).map(|(key, _)| key.clone())) {
                 self.keys.remove(&key);
                 self.ttls.remove(&key);

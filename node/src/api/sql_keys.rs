@@ -1,9 +1,9 @@
-//! Keeps range deletes away from the keys of SQL, unless they name them.
+//! Keeps range deletes away from the keys of SQL.
 //!
 //! A request is rewritten before it is forwarded, and again on the leader, where that changes nothing more. So the tables
 //! are safe during an upgrade as soon as either node has this rule.
 
-use proto::sql::{is_reached_by, writable_ranges};
+use proto::sql::{deletable_ranges, overlaps};
 use proto::v1::batch_item::Request;
 use proto::v1::batch_result::Result as ProtoResult;
 use proto::v1::operation::Kind;
@@ -19,13 +19,13 @@ use super::method::Method;
 pub(super) fn spared_by(request: Request) -> Request {
     match request {
         Request::DeleteRange(DeleteRangeRequest { start, end, attempt, keyspace })
-            if is_reached_by(&start, &end) =>
+            if overlaps(&start, &end) =>
         {
             let operations = deletes(DeleteRangeOperation { start, end }).collect();
             Request::Write(WriteRequest { operations, attempt, keyspace, ..WriteRequest::default() })
         }
         Request::Write(mut write) => {
-            let reaches_sql = |operation: &mut Operation| matches!(&operation.kind, Some(Kind::DeleteRange(range)) if is_reached_by(&range.start, &range.end));
+            let reaches_sql = |operation: &mut Operation| matches!(&operation.kind, Some(Kind::DeleteRange(range)) if overlaps(&range.start, &range.end));
             for operation in Vec::from_iter(write.operations.extract_if(.., reaches_sql)) {
                 if let Some(Kind::DeleteRange(range)) = operation.kind {
                     write.operations.extend(deletes(range));
@@ -38,7 +38,8 @@ pub(super) fn spared_by(request: Request) -> Request {
 }
 
 fn deletes(DeleteRangeOperation { start, end }: DeleteRangeOperation) -> impl Iterator<Item = Operation> {
-    writable_ranges(start, end)
+    deletable_ranges(start, end)
+        .into_iter()
         .map(|(start, end)| Operation { kind: Some(Kind::DeleteRange(DeleteRangeOperation { start, end })) })
 }
 

@@ -1,4 +1,4 @@
-//! The keys of SQL are only written by requests that name them.
+//! The keys of SQL are only written by requests that name each of them.
 
 use bytes::Bytes;
 use proto::v1::kv_client::KvClient;
@@ -27,18 +27,19 @@ async fn keys(kv: &mut KvClient<Channel>) -> Vec<Bytes> {
 }
 
 #[tokio::test]
-async fn a_range_delete_spares_them_unless_it_starts_at_one() {
+async fn a_range_delete_spares_them() {
     let cluster = Cluster::start(3, Options::default()).await;
     let leader = cluster.leader().await.node;
     type Key = &'static [u8];
-    let cases: [(Key, Key, &[Key]); 7] = [
+    let cases: [(Key, Key, &[Key]); 8] = [
         (b"", b"", &SQL),
         (b"zebra", b"", &SQL),
         (b"\xffsql", b"\xffsqm", &[ALL[0], SQL[0], SQL[1], ALL[5]]),
         (b"zebra", b"\xffsql/u", &ALL[2..]),
         (b"zebra", b"\xffsql0", &ALL[2..]),
-        (b"\xffsql/", b"\xffsql0", &[ALL[0], ALL[1], ALL[4], ALL[5]]),
-        (b"\xffsql/t", b"", &ALL[..3]),
+        (b"\xffsql/", b"\xffsql0", &ALL),
+        (b"\xffsql/t", b"\xffsql/u", &ALL),
+        (b"\xffsql/t", b"", &ALL[..4]),
     ];
     // A follower forwards the request.
     for mut kv in [leader, leader % 3 + 1].map(|node| cluster.node(node).kv()) {

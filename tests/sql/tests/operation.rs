@@ -75,7 +75,7 @@ async fn replaced_data_is_noticed_although_it_has_the_same_version() {
     old.rows("INSERT INTO t (a) VALUES (1)").await;
     old.rows("TABLE t").await;
     gateway.signal(Signal::STOP);
-    client(&cluster).await.delete_range(&b"\xffsql/"[..], &b"\xffsql0"[..]).await.unwrap();
+    kvctl(&cluster, &["--hex", "del-range", "--paged", "--prefix", "ff73716c2f"]).await;
     let other = Gateway::start(&cluster, &[]).await;
     other
         .connect()

@@ -49,7 +49,9 @@ async fn with_newer_rows() -> Cluster {
     let lost = "CREATE TABLE salaries AS SELECT 'secret'; INSERT INTO log VALUES ('second'); INSERT INTO t DEFAULT VALUES";
     later.connect().await.rows(lost).await;
     drop((gateway, later));
-    client.delete_range(keys::PREFIX, keys::TABLES).await.unwrap();
+    for row in client.scan(&others).await.unwrap().rows {
+        client.delete(row.key).await.unwrap();
+    }
     for row in kept.into_iter().filter(|row| row.key != keys::REPAIR && row.key != keys::REPAIRED) {
         client.put(row.key, row.value).await.unwrap();
     }

@@ -889,7 +889,7 @@ Global___DeleteOperation: _TypeAlias = DeleteOperation  # noqa: Y015
 
 @_typing.final
 class DeleteRangeOperation(_message.Message):
-    """Deletes all keys in a range. The keys of SQL, which begin with "\\xffsql/", are left out unless `start` is one of them.
+    """Deletes all keys in a range. The keys of SQL, which begin with "\\xffsql/", are always left out.
     A range that goes on beyond the keys that are left out counts as two operations.
     """
 

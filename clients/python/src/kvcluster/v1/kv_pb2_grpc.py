@@ -211,8 +211,7 @@ class KvServicer:
 
     def DeleteRange(self, request, context):
         """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-        The keys of SQL, which begin with "\xffsql/", are left out unless the start of the range is one of them. So
-        if you delete the pages of a scan one by one, skip those keys yourself.
+        The keys of SQL, which begin with "\xffsql/", are always left out.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

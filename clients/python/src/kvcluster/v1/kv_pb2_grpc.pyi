@@ -64,8 +64,7 @@ class KvStub:
     """Deletes a key."""
     DeleteRange: _grpc.UnaryUnaryMultiCallable[_kv_pb2.DeleteRangeRequest, _kv_pb2.DeleteRangeResponse]
     """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-    The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
-    if you delete the pages of a scan one by one, skip those keys yourself.
+    The keys of SQL, which begin with "\\xffsql/", are always left out.
     """
     Scan: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ScanRequest, _kv_pb2.ScanResponse]
     """Returns one page of the keys in a range, in ascending or descending order."""
@@ -157,8 +156,7 @@ class KvAsyncStub(KvStub):
     """Deletes a key."""
     DeleteRange: _aio.UnaryUnaryMultiCallable[_kv_pb2.DeleteRangeRequest, _kv_pb2.DeleteRangeResponse]  # type: ignore[assignment]
     """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-    The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
-    if you delete the pages of a scan one by one, skip those keys yourself.
+    The keys of SQL, which begin with "\\xffsql/", are always left out.
     """
     Scan: _aio.UnaryUnaryMultiCallable[_kv_pb2.ScanRequest, _kv_pb2.ScanResponse]  # type: ignore[assignment]
     """Returns one page of the keys in a range, in ascending or descending order."""
@@ -277,8 +275,7 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_kv_pb2.DeleteRangeResponse, _abc.Awaitable[_kv_pb2.DeleteRangeResponse]]:
         """Deletes all keys in a range atomically. Fails with `too_large` if there are too many: by default, more than 10,000.
-        The keys of SQL, which begin with "\\xffsql/", are left out unless the start of the range is one of them. So
-        if you delete the pages of a scan one by one, skip those keys yourself.
+        The keys of SQL, which begin with "\\xffsql/", are always left out.
         """
 
     @_abc_1.abstractmethod
