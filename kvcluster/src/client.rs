@@ -176,8 +176,7 @@ impl Client {
     }
 
     /// Atomically deletes the keys from `start` (inclusive) to `end` (exclusive). An empty `end` means that the range
-    /// includes the last key. The keys of SQL, which begin with `\xffsql/`, are left out unless `start` is one of them.
-    /// So if you delete the pages of a scan one by one, skip those keys yourself.
+    /// includes the last key. The keys of SQL, which begin with `\xffsql/`, are always left out.
     ///
     /// # Errors
     /// Returns [`Error::TooLarge`] if there are more than 10,000 keys (by default). Delete them in several calls, each
@@ -200,6 +199,19 @@ impl Client {
     /// errors.
     pub async fn write(&self, write: Write) -> Result<WriteResponse, Error> {
         self.commit(None, write).await
+    }
+
+    /// Like [`Client::write`], for a write that does no harm if it is sent twice, such as one that tests the version of
+    /// the key that it sets. It needs no session, so a condition that does not hold is about as cheap as a read.
+    ///
+    /// If a response is lost, the write is sent again. A `failure` may therefore be caused by the write itself.
+    ///
+    /// # Errors
+    /// See [`Client::write`]. After any error, the write may have taken effect or may still do so.
+    pub async fn write_idempotent(&self, write: Write) -> Result<WriteResponse, Error> {
+        let Write { conditions, operations, frees_space } = write;
+        let write = WriteRequest { conditions, operations, frees_space, ..WriteRequest::default() };
+        response!(self.to_leader(Request::Write(write)), Write).and_then(WriteResponse::from_proto)
     }
 
     /// Returns a timestamp at which every acknowledged write is visible, for [`Consistency::Snapshot`] and

@@ -10,7 +10,8 @@ use futures_util::future::{BoxFuture, join_all};
 use kvcluster::{Client, Consistency, Scan, Test, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
-    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, conflict, too_large,
+    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write, conflict,
+    too_large,
 };
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
@@ -158,19 +159,7 @@ impl Store for ClusterStore {
         let count = changes.len();
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
-        let write =
-            conditions.into_iter().fold(kvcluster::Write::new(), |write, condition| match condition {
-                Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
-                Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
-                Condition::Exists(key) => write.when(key, Test::Exists),
-                Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
-                Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
-            });
-        let write = changes.into_iter().fold(write, |write, (key, value)| match value {
-            Some(value) => write.put(key, value),
-            None => write.delete(key),
-        });
-        let write = if frees_space { write.freeing_space() } else { write };
+        let write = to_write(conditions, changes, frees_space);
         Box::pin(async move {
             self.witness.check()?;
             match self.client.commit(priority.map(to_client), write).await {
@@ -193,6 +182,21 @@ impl Store for ClusterStore {
                 Err(error) if error.outcome_unknown() => Ok(Outcome::Unknown(None)),
                 Err(error) => Err(sql_error(error)),
             }
+        })
+    }
+
+    fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
+        let write = to_write(write.conditions, write.changes, write.frees_space);
+        Box::pin(async move {
+            self.witness.check()?;
+            let response = self.client.write_idempotent(write).await.map_err(sql_error)?;
+            Ok(match response.failure {
+                None => Swap::Applied(response.timestamp),
+                Some(failure) if failure.index == 0 => {
+                    Swap::Overtaken(failure.current.map(|current| (current.value, current.version)))
+                }
+                Some(_) => Swap::Rejected,
+            })
         })
     }
 
@@ -254,6 +258,26 @@ impl Store for ClusterStore {
             tokio::time::sleep(duration).boxed()
         }
     }
+}
+
+fn to_write(
+    conditions: Vec<Condition>,
+    changes: Vec<(Bytes, Option<Bytes>)>,
+    frees_space: bool,
+) -> kvcluster::Write {
+    let write = conditions.into_iter().fold(kvcluster::Write::new(), |write, condition| match condition {
+        Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
+        Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
+        Condition::Exists(key) => write.when(key, Test::Exists),
+        Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
+        Condition::Written(key, written) => write.when(key, Test::VersionIs(written.unwrap_or(0))),
+        Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
+    });
+    let write = changes.into_iter().fold(write, |write, (key, value)| match value {
+        Some(value) => write.put(key, value),
+        None => write.delete(key),
+    });
+    if frees_space { write.freeing_space() } else { write }
 }
 
 fn to_client(Priority { age, id }: Priority) -> kvcluster::Priority {

@@ -99,6 +99,12 @@ pub fn sequence(storage: Oid) -> Bytes {
     [SEQUENCES, &storage.to_be_bytes()].concat().into()
 }
 
+/// Returns the key that records the latest `setval` of a sequence, for its [`crate::Sequence::storage`].
+#[must_use]
+pub fn setval(storage: Oid) -> Bytes {
+    [SEQUENCES, &storage.to_be_bytes(), b"v"].concat().into()
+}
+
 /// Returns what the keys of all indexes of a table begin with.
 #[must_use]
 pub fn table_prefix(table: Oid) -> Vec<u8> {

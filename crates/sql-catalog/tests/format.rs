@@ -107,6 +107,7 @@ fn keys_keep_their_layout() {
     assert_eq!([keys::REPAIR, keys::REPAIRED], [b"\xffsql/eb", b"\xffsql/ee"]);
     assert_eq!(keys::descriptor(0x4001), b"\xffsql/c\0\0\x40\x01"[..]);
     assert_eq!(keys::sequence(0x4001), b"\xffsql/s\0\0\x40\x01"[..]);
+    assert_eq!(keys::setval(0x4001), b"\xffsql/s\0\0\x40\x01v"[..]);
     assert_eq!(keys::gateway(7), b"\xffsql/g\0\0\0\0\0\0\0\x07"[..]);
     assert_eq!(keys::job(&keys::table_prefix(0x4001)), b"\xffsql/j\xffsql/t\0\0\x40\x01"[..]);
 }

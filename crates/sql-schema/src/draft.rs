@@ -128,7 +128,7 @@ impl Draft {
                 (None, _) => transaction.remove_object(id)?,
             }
         }
-        self.sequences.drain(..).try_for_each(|storage| transaction.delete(keys::sequence(storage)))?;
+        self.sequences.drain(..).try_for_each(|storage| transaction.discard_sequence(storage))?;
         self.garbage.drain(..).try_for_each(|prefix| transaction.delete_later(prefix))?;
         if frees_space {
             transaction.excuse_since(before);

@@ -214,14 +214,21 @@ impl Change<'_> {
         let (old, options) = (self.draft.sequence(id)?.clone(), Options::new(options, false)?);
         let mut new = Sequence::clone(&old);
         self.apply_options(&mut new, &options, false)?;
-        if options.get("restart").is_some() {
-            let first = self.number(&options, "restart")?.unwrap_or(new.start);
+        let narrows = new.min > old.min || new.max < old.max;
+        let first = if options.get("restart").is_some() {
+            Some(self.number(&options, "restart")?.unwrap_or(new.start))
+        } else if narrows || new.increment != old.increment {
+            self.draft.flush(self.transaction)?;
+            self.transaction.promised_value(id).await?
+        } else {
+            None
+        };
+        if let Some(first) = first {
             check_within(&new, "RESTART", first)?;
             self.draft.put(Object::Sequence(Arc::new(new)));
             return self.restart_sequence(id, first).await;
         }
-        if new.min > old.min || new.max < old.max {
-            self.draft.flush(self.transaction)?;
+        if narrows {
             check_within(&new, "RESTART", self.transaction.last_value(id).await?.unwrap_or(old.first))?;
         }
         self.draft.put(Object::Sequence(Arc::new(new)));

@@ -19,7 +19,7 @@ use sql_types::{Error, error};
 
 pub use database::{Database, Findings, Records};
 pub use span::Span;
-pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Write};
+pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write};
 pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction};
 
 /// Returns the error `40001`, after which a transaction can start over.

@@ -28,16 +28,22 @@ mutants::mutants! {
     BlockIsTakenBlindly,
     /// The key of a sequence is written without a condition.
     SequenceIsWrittenBlindly,
-    /// Spare values of a sequence are handed out after another gateway has drawn later ones.
-    OvertakenSparesAreUsed,
-    /// A request gets a spare value on the strength of a read that was sent before it came.
-    LatecomerGetsSpare,
-    /// Spare values are returned without a condition.
-    SparesAreReturnedBlindly,
+    /// Prefetched values of a sequence are handed out after another gateway has drawn later ones.
+    OvertakenPrefetchIsUsed,
+    /// Prefetched values are handed out on the strength of what the gateway remembers, without a read.
+    PrefetchIsUsedWithoutRead,
+    /// A request gets a prefetched value on the strength of a read that was sent before it came.
+    LatecomerGetsPrefetched,
+    /// Prefetched values are returned without a condition.
+    PrefetchIsReturnedBlindly,
     /// The unused values of a statement are taken back after later ones were handed out.
     OvertakenRunIsTakenBack,
     /// A statement uses values that an earlier one of its transaction has left over.
     StatementUsesOldValues,
+    /// `setval` restarts the sequence, so it counts only with the commit.
+    SetvalWaitsForCommit,
+    /// A `setval` whose write is delayed can take effect after a later one.
+    LateSetvalIsApplied,
     /// A repair in another cluster counts as one in this cluster.
     NewClusterIsNotNoticed,
     /// A repair from before an import counts as one of the imported data.

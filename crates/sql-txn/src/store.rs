@@ -42,6 +42,12 @@ pub trait Store: Send + Sync {
     /// The write must have a condition that asks the clock, so call this only through `write`.
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>>;
 
+    /// Like [`Store::send`], for a write that sets the key of its first condition, which is a [`Condition::Written`].
+    /// A rejection takes no entry in the log. The write is applied at most once, but that may be so whatever the result.
+    ///
+    /// Call this only through `compare_and_swap`.
+    fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>>;
+
     /// Asks again about a write whose outcome was unknown. After an error, it is as unknown as before.
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>>;
 
@@ -76,12 +82,13 @@ const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that can take one more condition. Its timestamp is later than all that
     /// were seen before it was sent, also under a local rule.
-    pub(crate) fn write(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
-        if !write.conditions.iter().any(Condition::asks_clock) && !planted(Mutant::WriteSkipsClock) {
-            // This always holds, and involves no further range.
-            write.conditions.push(Condition::BarrierAtMost(u64::MAX));
-        }
-        self.send(write)
+    pub(crate) fn write(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        self.send(write.asking_clock())
+    }
+
+    /// Like [`Store::send_swap`], with the same room and the same timestamp as `write`.
+    pub(crate) fn compare_and_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
+        self.send_swap(write.asking_clock())
     }
 
     /// Applies a write, and returns its timestamp. Fails with a conflict if it was rejected, and with `08007` if nobody
@@ -134,7 +141,7 @@ pub struct Limits {
     pub operations: usize,
     /// How long the owner of a large commit or of a build may be silent before others take over.
     pub silence: Duration,
-    /// How often in a row a gateway must be the only one to draw from a sequence before it reserves spare values.
+    /// How often in a row a gateway must be the only one to draw from a sequence before it prefetches values.
     pub solo_draws: u32,
 }
 
@@ -208,6 +215,14 @@ impl Write {
     pub(crate) fn freeing_space(conditions: Vec<Condition>, changes: Vec<(Bytes, Option<Bytes>)>) -> Self {
         Self { conditions, changes, priority: None, frees_space: true }
     }
+
+    fn asking_clock(mut self) -> Self {
+        if !self.conditions.iter().any(Condition::asks_clock) && !planted(Mutant::WriteSkipsClock) {
+            // This always holds, and involves no further range.
+            self.conditions.push(Condition::BarrierAtMost(u64::MAX));
+        }
+        self
+    }
 }
 
 /// A condition of a write.
@@ -219,6 +234,8 @@ pub enum Condition {
     Exists(Bytes),
     /// The key has this value, or none.
     Is(Bytes, Option<Bytes>),
+    /// The value of the key was set at this timestamp, or the key has none.
+    Written(Bytes, Option<u64>),
     /// The barrier is no higher than this.
     BarrierAtMost(u64),
 }
@@ -239,4 +256,15 @@ pub enum Outcome {
     Rejected,
     /// It may have been applied, or may still be. If it has a name, [`Store::settle`] can ask again.
     Unknown(Option<String>),
+}
+
+/// The response to [`Store::send_swap`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Swap {
+    /// It was applied at this timestamp.
+    Applied(u64),
+    /// The key has been written meanwhile. This is its value, if it has one, with the timestamp of that write.
+    Overtaken(Option<(Bytes, u64)>),
+    /// Another condition did not hold.
+    Rejected,
 }

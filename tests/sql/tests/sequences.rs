@@ -52,6 +52,7 @@ async fn changes_of_a_sequence_count_on_the_other_gateway() {
     for (change, rows) in [
         ("SELECT setval('s', nextval('s') + 30)", "31 32 33"),
         ("SELECT setval('s', 5)", "5 6 7"),
+        ("BEGIN; SELECT setval('s', 2); ROLLBACK", "2 3 4"),
         ("SELECT setval('s', 50, false)", "50 50 51"),
         ("BEGIN; SELECT setval('s', 60); ROLLBACK", "60 61 62"),
         ("BEGIN; SELECT setval('s', 70, false); ROLLBACK", "70 70 71"),

@@ -12,6 +12,7 @@ mod records;
 mod repair;
 mod sequences;
 mod series;
+mod setval;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -38,8 +39,9 @@ pub use repair::Findings;
 use repair::Gate;
 pub(crate) use repair::Survey;
 use sequences::Counter;
-pub(crate) use sequences::Source;
+pub(crate) use sequences::{Lot, Source};
 pub(crate) use series::{Run, Series};
+pub(crate) use setval::Setting;
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]

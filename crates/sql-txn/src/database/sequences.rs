@@ -1,35 +1,37 @@
 //! Hands out the values of sequences, so that they rise in real time across gateways.
 //!
 //! The key of a sequence holds the last value that any gateway has reserved. A gateway serves all its waiting sessions
-//! in one *round*: it reads the key, and writes it on the condition that it is unchanged. The write leaves no gap.
+//! in one *round*, which is a compare-and-swap of that key and leaves no gap. The gateway expects the key to be as it has
+//! last written it. If it is not, the rejection brings the present value for the next try.
 //!
-//! A gateway that has long been the only one to draw also reserves *spare* values. While its read shows that nobody else
-//! has written the key, these are still the next ones, and the round needs no write. Otherwise they are skipped. Spare
-//! values are returned once the sequence is idle.
+//! A gateway that has long been the only one to draw also *prefetches* values. While a read shows that nobody else has
+//! written the key, these are still the next values, and the round needs no write. Otherwise they are skipped. They are
+//! returned once the sequence is idle.
 
 use std::mem::take;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_channel::oneshot;
 use futures_util::future::{Either, select};
 use futures_util::lock::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard};
-use sql_catalog::{Sequence, keys};
+use sql_catalog::{Catalog, Sequence, keys};
 use sql_types::{Oid, Result};
 
-use super::{Database, Run, Series, encode_number, number_in};
+use super::{Database, Run, Series, decode_number, encode_number, number_in};
 use crate::mutant::{Mutant, planted};
-use crate::{Condition, Outcome, Read, Span, Write, conflict, lock};
+use crate::{Condition, Outcome, Read, Span, Swap, Write, conflict, lock};
 
-/// The least and the most spare values that a gateway reserves. In between, it takes one for every four draws in a row.
-const SPARES: (i64, i64) = (32, 1024);
+/// The least and the most values that a gateway prefetches. In between, it takes one for every four draws in a row.
+const PREFETCH: (i64, i64) = (32, 1024);
 /// Values that may go unused are at most one in this many of those that are left, so a short sequence loses none.
 const SHARE: i64 = 1024;
 /// A sequence is idle if it has had no round for this long.
 const IDLE: Duration = Duration::from_secs(1);
 /// How often a gateway tries to write the key while others get there first.
-const TRIES: u32 = 256;
+pub(super) const TRIES: u32 = 256;
 
 /// A sequence as a transaction knows it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,6 +51,34 @@ impl Source {
         let (series, committed) = (Series::of(sequence), (Series::of(committed), committed.cache));
         Self { id: sequence.id, storage: sequence.storage, series, cache: sequence.cache.max(1), committed }
     }
+
+    /// Returns whether a catalog has the sequence as it was when the transaction began.
+    fn is_in(self, catalog: &Catalog) -> bool {
+        catalog.sequence(self.id).is_ok_and(|found| {
+            found.storage == self.storage && (Series::of(found), found.cache) == self.committed
+        })
+    }
+}
+
+/// The values that a request has got.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Lot {
+    pub run: Run,
+    /// The timestamp of the write that has reserved them. After `setval`, another write may reserve the same values.
+    written: u64,
+}
+
+/// What the key of a sequence holds, as far as a gateway knows.
+#[derive(Clone, Copy)]
+struct Stored {
+    last: Option<i64>,
+    written: Option<u64>,
+}
+
+impl Stored {
+    fn of(read: &Read) -> Result<Self> {
+        Ok(Self { last: number_in(read)?, written: read.written })
+    }
 }
 
 /// What a gateway has of a sequence.
@@ -66,7 +96,7 @@ struct Request {
     source: Source,
     /// How many values the statement is likely to need.
     wanted: i64,
-    answer: oneshot::Sender<Result<Option<Run>>>,
+    answer: oneshot::Sender<Result<Option<Lot>>>,
 }
 
 #[derive(Default)]
@@ -84,19 +114,26 @@ struct Block {
     /// The last value that it has handed out.
     last: i64,
     /// The number of reserved values after that.
-    spares: i64,
+    prefetched: i64,
     /// The timestamp of the write. The value would not do: `setval` may store the same one.
     written: u64,
 }
 
 impl State {
     /// Returns the last value in use, and forgets a block after which another gateway has written the key.
-    fn position(&mut self, read: &Read) -> Result<Option<i64>> {
+    fn position(&mut self, stored: Stored) -> Option<i64> {
         self.block.take_if(|block| {
-            Some(block.written) != read.written
-                && !(block.spares > 0 && planted(Mutant::OvertakenSparesAreUsed))
+            Some(block.written) != stored.written
+                && !(block.prefetched > 0 && planted(Mutant::OvertakenPrefetchIsUsed))
         });
-        self.block.map_or_else(|| number_in(read), |block| Ok(Some(block.last)))
+        self.block.map_or(stored.last, |block| Some(block.last))
+    }
+
+    /// Returns what the key is likely to hold, unless the round is better off with a read.
+    fn guess(&self) -> Option<Stored> {
+        let block =
+            self.block.filter(|block| block.prefetched == 0 || planted(Mutant::PrefetchIsUsedWithoutRead))?;
+        Some(Stored { last: Some(block.last), written: Some(block.written) })
     }
 }
 
@@ -124,17 +161,22 @@ impl Counter {
     }
 
     /// Answers the oldest requests.
-    fn answer(&self, answers: impl ExactSizeIterator<Item = Result<Option<Run>>>) {
+    fn answer(&self, answers: impl ExactSizeIterator<Item = Result<Option<Lot>>>) {
         for (request, answer) in lock(&self.waiting).drain(..answers.len()).zip(answers) {
             // The statement may have been canceled.
             let _ = request.answer.send(answer);
         }
     }
+
+    /// Answers the oldest requests with values that the write at `written` has reserved.
+    fn hand_out(&self, runs: Vec<Option<Run>>, written: u64) {
+        self.answer(runs.into_iter().map(|run| Ok(run.map(|run| Lot { run, written }))));
+    }
 }
 
 impl Database {
     /// Returns values that follow all that any gateway has handed out before this call, unless the sequence has ended.
-    pub(crate) async fn draw(&self, source: Source, wanted: i64) -> Result<Option<Run>> {
+    pub(crate) async fn draw(&self, source: Source, wanted: i64) -> Result<Option<Lot>> {
         self.secure_counters().await?;
         let (counter, (answer, mut answered)) = (self.counter(source), oneshot::channel());
         drop(counter.door.lock().await);
@@ -157,22 +199,23 @@ impl Database {
     async fn round(&self, counter: &Counter, state: &mut State, source: Source, count: usize) -> Result<()> {
         let series = source.series;
         state.is_in_use = true;
+        let mut guess = state.guess();
         for _ in 0..TRIES {
-            let (read, version) = self.read_counter(source).await?;
-            let last = state.position(&read)?;
+            let (stored, version) = self.guess_or_read(source, guess.take()).await?;
+            let last = state.position(stored);
             state.solo_draws =
                 if state.block.is_some() { state.solo_draws.saturating_add(count as i64) } else { 0 };
             let with_latecomers = counter.next_batch().map_or(count, |(_, count)| count);
 
             // The read says nothing about the time at which later requests came.
-            let runs =
-                counter.runs(if planted(Mutant::LatecomerGetsSpare) { with_latecomers } else { count }, last);
+            let runs = counter
+                .runs(if planted(Mutant::LatecomerGetsPrefetched) { with_latecomers } else { count }, last);
             let needed = runs.iter().flatten().fold(0_i64, |sum, run| sum.saturating_add(run.count));
             if let Some(last) = end_of(&runs) {
-                let has_them = |block: &&mut Block| block.series == series && block.spares >= needed;
+                let has_them = |block: &&mut Block| block.series == series && block.prefetched >= needed;
                 if let Some(block) = state.block.as_mut().filter(has_them) {
-                    (block.last, block.spares) = (last, block.spares - needed);
-                    counter.answer(runs.into_iter().map(Ok));
+                    (block.last, block.prefetched) = (last, block.prefetched - needed);
+                    counter.hand_out(runs, block.written);
                     return Ok(());
                 }
             }
@@ -180,49 +223,33 @@ impl Database {
             // A write comes after them too.
             let all = counter.runs(with_latecomers, last);
             let Some(last) = end_of(&all) else {
-                counter.answer(runs.into_iter().map(Ok));
+                counter.answer((0..count).map(|_| Ok(None)));
                 return Ok(());
             };
-            let spares = self.spares_for(state).min(series.left(Some(last)) / SHARE);
-            let reserved = series.skip(Some(last), spares).unwrap_or(last);
-            if let Some(written) = self.write_counter(state, source, reserved, &read, version).await? {
-                state.block = Some(Block { series, last, spares, written });
-                counter.answer(all.into_iter().map(Ok));
-                return Ok(());
+            let prefetched = self.prefetch_size(state).min(series.left(Some(last)) / SHARE);
+            let reserved = series.skip(Some(last), prefetched).unwrap_or(last);
+            // The write may be applied even if no answer comes, and may lower the key below the prefetched values.
+            state.block = None;
+            match self.swap_counter(source, stored, reserved, version).await? {
+                Swap::Applied(written) => {
+                    state.block = Some(Block { series, last, prefetched, written });
+                    counter.hand_out(all, written);
+                    return Ok(());
+                }
+                Swap::Overtaken(present) => {
+                    let (value, written) = present.unzip();
+                    guess = Some(Stored { last: value.as_deref().map(decode_number).transpose()?, written });
+                }
+                // The catalog has changed, and a read brings the new one.
+                Swap::Rejected => {}
             }
         }
         Err(conflict())
     }
 
-    fn spares_for(&self, state: &State) -> i64 {
+    fn prefetch_size(&self, state: &State) -> i64 {
         let is_alone = state.solo_draws >= i64::from(self.limits().solo_draws);
-        if is_alone { (state.solo_draws / 4).clamp(SPARES.0, SPARES.1) } else { 0 }
-    }
-
-    /// Moves a sequence forward at once, as `setval` does. Returns false, and does nothing, if that is no step forward.
-    pub(crate) async fn advance(&self, source: Source, value: i64, is_called: bool) -> Result<bool> {
-        self.secure_counters().await?;
-        let (counter, series) = (self.counter(source), source.series);
-        let Some(target) = (if is_called { Some(value) } else { value.checked_sub(series.increment) }) else {
-            return Ok(false);
-        };
-        let state = &mut *counter.between_rounds().await;
-        for tries in 0..TRIES {
-            let (read, version) = self.read_counter(source).await?;
-            let last = state.position(&read)?;
-            let position = last.unwrap_or(series.first);
-            let is_further = series.is_beyond(position, target);
-            // A sequence that has not begun gets another first value, which stays if its increment is altered.
-            if tries == 0 && (is_further || last.is_none() && !is_called) {
-                return Ok(false);
-            }
-            // Others may have passed the target since the first try. The write still discards their spare values.
-            let stored = if is_further { position } else { target };
-            if self.write_counter(state, source, stored, &read, version).await?.is_some() {
-                return Ok(true);
-            }
-        }
-        Err(conflict())
+        if is_alone { (state.solo_draws / 4).clamp(PREFETCH.0, PREFETCH.1) } else { 0 }
     }
 
     /// Returns the last value that any gateway has handed out, or that another has reserved.
@@ -230,37 +257,40 @@ impl Database {
         self.secure_counters().await?;
         let counter = self.counter(source);
         let state = &mut *counter.between_rounds().await;
-        state.position(&self.store().get(keys::sequence(source.storage), None).await?)
+        let read = self.store().get(keys::sequence(source.storage), None).await?;
+        Ok(state.position(Stored::of(&read)?))
     }
 
     /// Takes back the end of a run that a statement has not used, unless later values have been handed out.
-    pub(crate) async fn take_back(&self, source: Source, unused: Run) {
+    pub(crate) async fn take_back(&self, source: Source, Lot { run: unused, written }: Lot) {
         let counter = self.counter(source);
         // A round that is running is about to hand out later ones.
         let Some(mut state) = counter.state.try_lock() else { return };
         let is_latest = |block: &&mut Block| {
             block.series == source.series
-                && (block.last == unused.last() || planted(Mutant::OvertakenRunIsTakenBack))
+                && ((block.written, block.last) == (written, unused.last())
+                    || planted(Mutant::OvertakenRunIsTakenBack))
         };
         if let Some(block) = state.block.as_mut().filter(is_latest) {
-            (block.last, block.spares) = (unused.previous(), block.spares + unused.count);
-            if self.spares_for(&state) == 0 {
-                self.return_spares(source.storage, &mut state).await;
+            (block.last, block.prefetched) = (unused.previous(), block.prefetched + unused.count);
+            if self.prefetch_size(&state) == 0 {
+                self.return_prefetched(source.storage, &mut state).await;
             }
         }
     }
 
-    /// Lowers the key to the last value in use. If that fails, the spare values are skipped.
-    async fn return_spares(&self, storage: Oid, state: &mut State) {
-        let Some(block) = state.block.take_if(|block| block.spares > 0) else { return };
+    /// Lowers the key to the last value in use. If that fails, the prefetched values are skipped.
+    async fn return_prefetched(&self, storage: Oid, state: &mut State) {
+        let Some(block) = state.block.take_if(|block| block.prefetched > 0) else { return };
         let key = keys::sequence(storage);
         let is_unchanged = Condition::Unchanged(Span::key(key.clone()), block.written);
-        let conditions = Vec::from_iter((!planted(Mutant::SparesAreReturnedBlindly)).then_some(is_unchanged));
+        let conditions =
+            Vec::from_iter((!planted(Mutant::PrefetchIsReturnedBlindly)).then_some(is_unchanged));
         let changes = vec![(key, Some(encode_number(block.last)))];
         if let Ok(Outcome::Applied(written)) =
             self.store().write(Write { conditions, changes, ..Write::default() }).await
         {
-            state.block = Some(Block { spares: 0, written, ..block });
+            state.block = Some(Block { prefetched: 0, written, ..block });
         }
     }
 
@@ -268,44 +298,34 @@ impl Database {
         lock(&self.0.sequences).entry(source.storage).or_default().clone()
     }
 
-    /// Reads the key and the version of the catalog. Fails with a conflict if the sequence has been altered or dropped.
-    async fn read_counter(&self, source: Source) -> Result<(Read, u64)> {
-        let (picked, read) =
-            (self.catalogs().cached(), self.store().get(keys::sequence(source.storage), None));
-        let (read, _) = self.catalogs().first_read(picked.version(), read, |read| read.moment).await?;
-        let catalog = self.catalogs().at(read.moment.timestamp, &picked).await?;
-        match catalog.sequence(source.id) {
-            Ok(found)
-                if found.storage == source.storage
-                    && (Series::of(found), found.cache) == source.committed =>
-            {
-                Ok((read, catalog.version()))
-            }
-            _ => Err(conflict()),
+    /// Returns what the key holds and the version of the catalog. A guess will do if a write follows, which tests both.
+    async fn guess_or_read(&self, source: Source, guess: Option<Stored>) -> Result<(Stored, u64)> {
+        let catalog = self.catalogs().cached();
+        // No write follows once the sequence has ended, but `setval` may have turned it back.
+        let has_values = |guess: &Stored| source.series.run_after(guess.last, 1).is_some();
+        if let Some(guess) = guess.filter(|guess| has_values(guess) && source.is_in(&catalog)) {
+            return Ok((guess, catalog.version()));
         }
+        let (read, version) = self.read_for(source, keys::sequence(source.storage)).await?;
+        Ok((Stored::of(&read)?, version))
     }
 
-    /// Writes the key, unless it or the catalog has changed since it was read. Returns the timestamp of the write.
-    async fn write_counter(
-        &self,
-        state: &mut State,
-        source: Source,
-        value: i64,
-        read: &Read,
-        version: u64,
-    ) -> Result<Option<u64>> {
-        // The write may be applied even if no answer comes, and may lower the key below the spare values.
-        state.block = None;
+    /// Reads a key and the version of the catalog. Fails with a conflict if the sequence has been altered or dropped.
+    pub(super) async fn read_for(&self, source: Source, key: Bytes) -> Result<(Read, u64)> {
+        let (picked, read) = (self.catalogs().cached(), self.store().get(key, None));
+        let (read, _) = self.catalogs().first_read(picked.version(), read, |read| read.moment).await?;
+        let catalog = self.catalogs().at(read.moment.timestamp, &picked).await?;
+        if source.is_in(&catalog) { Ok((read, catalog.version())) } else { Err(conflict()) }
+    }
+
+    /// Writes the key, if it is still as `stored` and the catalog still has this version.
+    async fn swap_counter(&self, source: Source, stored: Stored, value: i64, version: u64) -> Result<Swap> {
         let key = keys::sequence(source.storage);
-        let mut conditions = vec![self.catalogs().still(version)];
-        if !planted(Mutant::SequenceIsWrittenBlindly) {
-            conditions.push(Condition::Unchanged(Span::key(key.clone()), read.moment.timestamp));
-        }
+        let is_same = Condition::Written(key.clone(), stored.written);
+        let is_same = (!planted(Mutant::SequenceIsWrittenBlindly)).then_some(is_same);
+        let conditions = is_same.into_iter().chain([self.catalogs().still(version)]).collect();
         let changes = vec![(key, Some(encode_number(value)))];
-        Ok(match self.store().write(Write { conditions, changes, ..Write::default() }).await? {
-            Outcome::Applied(written) => Some(written),
-            Outcome::Rejected | Outcome::Unknown(_) => None,
-        })
+        self.store().compare_and_swap(Write { conditions, changes, ..Write::default() }).await
     }
 }
 
@@ -314,7 +334,7 @@ fn end_of(runs: &[Option<Run>]) -> Option<i64> {
     runs.iter().flatten().next_back().map(|run| run.last())
 }
 
-/// Returns the spare values of idle sequences, and forgets these sequences.
+/// Returns the prefetched values of idle sequences, and forgets these sequences.
 pub(super) async fn watch(database: &Database) {
     loop {
         database.store().sleep(IDLE).await;
@@ -322,7 +342,7 @@ pub(super) async fn watch(database: &Database) {
         for (storage, counter) in counters {
             let Some(mut state) = counter.state.try_lock() else { continue };
             if !take(&mut state.is_in_use) {
-                database.return_spares(storage, &mut state).await;
+                database.return_prefetched(storage, &mut state).await;
                 let mut all = lock(&database.0.sequences);
                 // The map and this loop have it, and no session does.
                 if Arc::strong_count(&counter) == 2 {

@@ -11,8 +11,8 @@ use futures_util::future::BoxFuture;
 use sql_catalog::{Catalog, Object, Sequence, keys};
 use sql_types::{Error, Oid, Reservation, Result, bail, error};
 
-use super::Transaction;
-use crate::database::{Run, Series, Source, encode_number};
+use super::{Mark, Transaction};
+use crate::database::{Lot, Run, Series, Setting, Source, encode_number};
 use crate::lock;
 use crate::mutant::{Mutant, planted};
 
@@ -49,8 +49,8 @@ pub(super) struct Drawn {
     ids: Tape<(Oid, u32)>,
     /// The values of each sequence, by its storage.
     values: BTreeMap<Oid, Tape<i64>>,
-    /// The values to which `setval` has advanced sequences, each with the storage.
-    advances: Tape<(Oid, i64)>,
+    /// The calls of `setval` that have taken effect, each with the storage.
+    settings: Tape<(Oid, Setting)>,
     /// Whether the client has seen none of the values that this try has not had yet.
     is_rest_unseen: bool,
     /// What the running statement has of each sequence, by its storage.
@@ -62,7 +62,7 @@ pub(super) struct Drawn {
 
 struct Stock {
     source: Source,
-    unused: Run,
+    unused: Lot,
     /// How many values the statement has used.
     used: i64,
 }
@@ -87,17 +87,17 @@ impl<T: Copy> Tape<T> {
 
 impl Drawn {
     pub fn new(memory: Reservation) -> Self {
-        let (ids, values, advances, is_rest_unseen, stocks, expected_rows) = Default::default();
-        Self { ids, values, advances, is_rest_unseen, stocks, expected_rows, memory }
+        let (ids, values, settings, is_rest_unseen, stocks, expected_rows) = Default::default();
+        Self { ids, values, settings, is_rest_unseen, stocks, expected_rows, memory }
     }
 
     pub fn rewind(&mut self) {
-        (self.ids.used, self.advances.used, self.is_rest_unseen) = (0, 0, false);
+        (self.ids.used, self.settings.used, self.is_rest_unseen) = (0, 0, false);
         self.values.values_mut().for_each(|tape| tape.used = 0);
     }
 
     fn stock(&mut self, source: Source) -> &mut Stock {
-        let new = || Stock { source, unused: Run::default(), used: 0 };
+        let new = || Stock { source, unused: Lot::default(), used: 0 };
         let stock = self.stocks.entry(source.storage).or_insert_with(new);
         if stock.source != source {
             *stock = new();
@@ -174,12 +174,12 @@ impl Transaction {
         }
         let expected_rows = self.drawn.expected_rows;
         let stock = self.drawn.stock(source);
-        if stock.unused.count == 0 {
+        if stock.unused.run.count == 0 {
             let wanted =
                 (expected_rows - stock.used).max(stock.used.saturating_mul(GROWTH)).clamp(1, LARGEST_RUN);
             stock.unused = Box::pin(self.database.draw(source, wanted)).await?.unwrap_or_default();
         }
-        let mut run = stock.unused.take(source.cache).ok_or_else(|| ended(sequence))?;
+        let mut run = stock.unused.run.take(source.cache).ok_or_else(|| ended(sequence))?;
         stock.used = stock.used.saturating_add(run.count);
         let value = run.first;
         run.take(1);
@@ -203,7 +203,7 @@ impl Transaction {
             return None;
         }
         let mut stocks = take(&mut self.drawn.stocks);
-        stocks.retain(|_, stock| stock.unused.count > 0);
+        stocks.retain(|_, stock| stock.unused.run.count > 0);
         let database = (!stocks.is_empty()).then(|| self.database.clone())?;
         Some(Box::pin(async move {
             for Stock { source, unused, .. } in stocks.into_values() {
@@ -217,8 +217,8 @@ impl Transaction {
         self.drawn.is_rest_unseen = true;
     }
 
-    /// Sets a sequence, as `setval` does. A step forward takes effect at once. Anything else restarts the sequence, which
-    /// is a schema change.
+    /// Sets a sequence, as `setval` does. That takes effect at once and no rollback undoes it, unless this transaction has
+    /// created or restarted the sequence.
     pub async fn set_value(
         &mut self,
         id: Oid,
@@ -236,10 +236,12 @@ impl Transaction {
         }
         lock(&cached.0).remove(&id);
         if let Some(source) = self.source(&sequence) {
-            if Box::pin(self.advance(source, value, is_called)).await? {
-                return Ok(());
+            let setting = Setting::new(source, value, is_called);
+            if let Some(setting) = setting.filter(|_| !planted(Mutant::SetvalWaitsForCommit)) {
+                return Box::pin(self.set_at_once(source, setting)).await;
             }
-            self.delete(keys::sequence(sequence.storage))?;
+            // No counter can stand before a value at the very end of `bigint`, so the sequence has to restart there.
+            self.discard_sequence(sequence.storage)?;
         }
         (sequence.storage, sequence.first) = (self.new_ids(1).await?, value);
         if is_called {
@@ -248,30 +250,43 @@ impl Transaction {
         self.put_object(Object::Sequence(Arc::new(sequence)))
     }
 
-    /// Moves a sequence forward to a value. Returns false if that is no step forward.
-    async fn advance(&mut self, source: Source, value: i64, is_called: bool) -> Result<bool> {
+    async fn set_at_once(&mut self, source: Source, setting: Setting) -> Result<()> {
         // Nothing undoes it, so the privileges must be the present ones.
         self.confirm().await?;
-        let unused = take(&mut self.drawn.stock(source).unused);
-        if unused.count > 0 {
-            self.database.take_back(source, unused).await;
+        self.drawn.stock(source).unused = Lot::default();
+        // Others may have drawn since an earlier try, and repeating the call would hand out their values again.
+        let (settings, call) = (&mut self.drawn.settings, (source.storage, setting));
+        if let Some(skipped) = settings.values[settings.used..].iter().position(|earlier| *earlier == call) {
+            settings.used += skipped + 1;
+            return Ok(());
         }
-        // Others may have drawn since an earlier try, and repeating the step would hand out their values again.
-        let (advances, advance) = (&mut self.drawn.advances, (source.storage, value));
-        if let Some(skipped) = advances.values[advances.used..].iter().position(|earlier| *earlier == advance)
-        {
-            advances.used += skipped + 1;
-            return Ok(true);
+        self.drawn.memory.grow(4 * VALUE_BYTES)?;
+        self.database.set_sequence(source, setting).await?;
+        // This call has overwritten what earlier tries did with the sequence from here on.
+        settings.values.extract_if(settings.used.., |(storage, _)| *storage == source.storage).for_each(drop);
+        settings.values.insert(settings.used, call);
+        settings.used += 1;
+        self.drawn.values.entry(source.storage).and_modify(|tape| tape.values.truncate(tape.used));
+        Ok(())
+    }
+
+    /// Returns the value that `setval` has named as the next one of a sequence, unless that has been drawn. If there is
+    /// such a value, the transaction commits only if nobody draws it meanwhile.
+    pub async fn promised_value(&mut self, sequence: Oid) -> Result<Option<i64>> {
+        let Some(source) = self.source(self.catalog().sequence(sequence)?) else { return Ok(None) };
+        // Taking the snapshot first lets the commit notice every write after the value was read.
+        self.confirm().await?;
+        let promised = self.database.promised_value(source).await?;
+        if promised.is_some() {
+            self.get(keys::sequence(source.storage), Mark::LATEST).await?;
         }
-        self.drawn.memory.grow(2 * VALUE_BYTES)?;
-        let has_advanced = self.database.advance(source, value, is_called).await?;
-        if has_advanced {
-            advances.values.insert(advances.used, advance);
-            advances.used += 1;
-            // What earlier tries have drawn from here on lies before the new position.
-            self.drawn.values.entry(source.storage).and_modify(|tape| tape.values.truncate(tape.used));
-        }
-        Ok(has_advanced)
+        Ok(promised)
+    }
+
+    /// Deletes the keys of a sequence that is dropped or restarted.
+    pub fn discard_sequence(&mut self, storage: Oid) -> Result<()> {
+        self.delete(keys::sequence(storage))?;
+        self.delete(keys::setval(storage))
     }
 
     /// Returns the last value that a sequence has handed out or reserved, if any.

@@ -46,7 +46,7 @@ impl Data {
     pub fn keys_tested(&self, write: &Write) -> usize {
         let spans = write.conditions.iter().filter_map(|condition| match condition {
             Condition::Unchanged(span, _) => Some(span),
-            Condition::Exists(_) | Condition::Is(..) | Condition::BarrierAtMost(_) => None,
+            _ => None,
         });
         spans.flat_map(|span| self.scan(span, self.latest)).filter(|(_, value)| value.is_some()).count()
     }
@@ -79,6 +79,7 @@ impl Data {
         match condition {
             Condition::Exists(key) => self.get(key, self.latest).value.is_some(),
             Condition::Is(key, value) => self.get(key, self.latest).value == *value,
+            Condition::Written(key, written) => self.get(key, self.latest).written == *written,
             Condition::BarrierAtMost(barrier) => self.barrier <= *barrier,
             Condition::Unchanged(span, since) => {
                 let versions = self.versions.range::<Bytes, _>(&span.start..&span.end);

@@ -2,7 +2,7 @@
 //!
 //! Gateways pause and die between any two calls, statements are cancelled, writes have unknown outcomes, snapshots get
 //! too old, and the schema changes meanwhile. What the clients saw must match a serial execution that respects real
-//! time, and the indexes and views their tables. The values of a sequence must rise in real time.
+//! time, and the indexes and views their tables. The values of a sequence must rise in real time, and follow `setval`.
 
 mod bug;
 mod client;
@@ -15,6 +15,8 @@ mod reads;
 mod recovery;
 #[cfg(test)]
 mod schedules;
+#[cfg(test)]
+mod sequences;
 mod serial;
 mod store;
 mod stored;
@@ -40,7 +42,7 @@ pub(crate) use in_process::run_in_process;
 pub use reads::keys_read;
 use serial::Observed;
 use store::Cluster;
-use tickets::Draw;
+use tickets::Tickets;
 pub use workload::seeds_for;
 
 const GATEWAYS: usize = 3;
@@ -106,7 +108,7 @@ struct Run {
     seed: u64,
     cluster: Cluster,
     history: RefCell<Vec<Observed>>,
-    draws: RefCell<Vec<Draw>>,
+    tickets: RefCell<Tickets>,
     /// The number of gateways that were started.
     started: Cell<u64>,
     deaths: Cell<usize>,
@@ -116,12 +118,12 @@ struct Run {
 pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String> {
     let run = catch_unwind(|| {
         let _planted = bug.map(Bug::plant);
-        let (history, draws, started, deaths) = Default::default();
-        let run = Run { seed, cluster: Cluster::new(seed), history, draws, started, deaths };
+        let (history, tickets, started, deaths) = Default::default();
+        let run = Run { seed, cluster: Cluster::new(seed), history, tickets, started, deaths };
         run.cluster.clock.run(run.all());
         if workload::is_about_counters(seed) { recovery::run(seed).map(|()| run) } else { Ok(run) }
     });
-    let Run { cluster, history, draws, deaths, .. } = run.map_err(|_| "the run has panicked")??;
+    let Run { cluster, history, tickets, deaths, .. } = run.map_err(|_| "the run has panicked")??;
     let (history, state) = (history.into_inner(), cluster.state());
     let ending_in = |state: &str| {
         history
@@ -144,7 +146,7 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
 
     stored::check_indexes(&state.data, commits.iter().map(|(_, timestamp)| *timestamp))?;
     stored::check_tidy(&state.data)?;
-    tickets::check(&draws.into_inner())?;
+    tickets.into_inner().check()?;
     serial::check(&history, &commits)
 }
 
@@ -221,11 +223,7 @@ impl Run {
         for statement in &statements {
             let sent = self.cluster.clock.now();
             let response = client.run(statement, Some(position)).await;
-            if statement.starts_with(workload::TICKET) {
-                self.draws
-                    .borrow_mut()
-                    .push(Draw { values: response.numbers(), time: sent..self.cluster.clock.now() });
-            }
+            self.tickets.borrow_mut().note(statement, &response, sent..self.cluster.clock.now());
             let is_fault = response.is_fault();
             self.history.borrow_mut()[position].responses.push(response);
             self.history.borrow_mut()[position].ended = latest();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use sql_session::Gateway;
-use sql_txn::{Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write};
+use sql_txn::{Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write};
 use sql_types::{Budget, Result};
 
 use super::client::{Client, Response};
@@ -71,6 +71,10 @@ impl Store for Counting {
 
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
         self.link.send(write)
+    }
+
+    fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
+        self.link.send_swap(write)
     }
 
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {

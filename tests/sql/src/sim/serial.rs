@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::client::{Client, Response, start_gateway};
 use super::store::Cluster;
-use super::workload::{SETUP, TEMPORARY, TICKET};
+use super::workload::{SET_TICKET, SETUP, TEMPORARY, TICKET};
 
 /// A transaction as its client saw it.
 #[derive(Debug)]
@@ -40,7 +40,9 @@ impl Observed {
     }
 
     fn is_serial(&self) -> bool {
-        !self.statements.iter().any(|statement| statement == TEMPORARY || statement.starts_with(TICKET))
+        let uses_sequence =
+            |statement: &str| statement.starts_with(TICKET) || statement.starts_with(SET_TICKET);
+        !self.statements.iter().any(|statement| statement == TEMPORARY || uses_sequence(statement))
     }
 }
 

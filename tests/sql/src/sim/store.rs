@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
 use sql_txn::{
-    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Write, too_large,
+    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write, too_large,
 };
 use sql_types::{Result, error};
 
@@ -54,6 +54,9 @@ pub struct State {
     pub builds: [usize; 2],
     /// How many writes loads have made.
     pub spills: usize,
+    /// How many calls the gateways have made, and how many of them would have taken an entry in the log.
+    pub round_trips: usize,
+    pub log_entries: usize,
     /// The writes on their way, by their arrival and their number, each with the transaction that it commits.
     in_flight: BTreeMap<(Duration, usize), (Write, Option<usize>)>,
     /// The outcome of each write by its number, once it has one.
@@ -118,6 +121,8 @@ impl Cluster {
             jobs: BTreeMap::new(),
             builds: [0; 2],
             spills: 0,
+            round_trips: 0,
+            log_entries: 0,
             in_flight: BTreeMap::new(),
             outcomes: Vec::new(),
         };
@@ -186,6 +191,7 @@ impl Link {
     }
 
     async fn request(&self) -> Result<()> {
+        self.cluster.state().round_trips += 1;
         self.travel().await;
         if self.cluster.fault(0.002) {
             Err(error!(SYSTEM_ERROR, "the cluster is unavailable"))
@@ -209,6 +215,59 @@ impl Link {
         };
         self.travel().await;
         result
+    }
+
+    /// Carries a write. Returns its outcome, and the latest timestamp when it arrived.
+    fn deliver(&self, mut write: Write) -> BoxFuture<'_, Result<(Outcome, u64)>> {
+        check_form(&write, self.limits());
+        // The kind of a write is told from the conditions that can fail.
+        write.conditions.retain(|condition| !matches!(condition, Condition::BarrierAtMost(u64::MAX)));
+        let is_commit = write.changes.iter().any(|(key, _)| {
+            key == keys::VERSION || key.starts_with(&data_prefix()) || key.starts_with(keys::PROGRESS)
+        });
+        let transaction = self.cluster.state().running.filter(|_| is_commit);
+        // Another gateway then takes over, at the worst moment.
+        if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) {
+            self.pause(0.05);
+        }
+        Box::pin(async move {
+            self.request().await?;
+            {
+                let state = self.cluster.state();
+                // A blind insert has to learn that its conditions fail.
+                if transaction.is_some() && state.refuses_commits && state.data.accepts(&write) {
+                    return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
+                }
+                if state.is_full
+                    && !write.frees_space
+                    && write.changes.iter().any(|(_, value)| value.is_some())
+                {
+                    return Err(error!(DISK_FULL, "the disks are full"));
+                }
+                if state.has_faults && state.data.keys_tested(&write) > 2 * state.limits.operations {
+                    return Err(too_large("It has read too many keys.".into()));
+                }
+            }
+            // Such a write may even arrive after later ones of its client.
+            let is_unknown = self.cluster.fault(0.08);
+            let longest = if is_unknown && self.cluster.fault(0.3) { 100 } else { 2 };
+            let arrival = self.cluster.clock.now() + self.cluster.up_to(longest);
+            let number = {
+                let mut state = self.cluster.state();
+                let number = state.outcomes.len();
+                state.outcomes.push(None);
+                state.in_flight.insert((arrival, number), (write, transaction));
+                number
+            };
+            if is_unknown {
+                self.travel().await;
+                return Ok((Outcome::Unknown((!self.cluster.fault(0.2)).then(|| number.to_string())), 0));
+            }
+            self.cluster.clock.until(arrival).await;
+            let at = self.cluster.state().data.latest;
+            self.travel().await;
+            Ok((self.cluster.state().outcomes[number].clone().expect("the write has arrived"), at))
+        })
     }
 }
 
@@ -252,54 +311,35 @@ impl Store for Link {
         }))
     }
 
-    fn send(&self, mut write: Write) -> BoxFuture<'_, Result<Outcome>> {
-        check_form(&write, self.limits());
-        // The kind of a write is told from the conditions that can fail.
-        write.conditions.retain(|condition| !matches!(condition, Condition::BarrierAtMost(u64::MAX)));
-        let is_commit = write.changes.iter().any(|(key, _)| {
-            key == keys::VERSION || key.starts_with(&data_prefix()) || key.starts_with(keys::PROGRESS)
-        });
-        let transaction = self.cluster.state().running.filter(|_| is_commit);
-        // Another gateway then takes over, at the worst moment.
-        if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) {
-            self.pause(0.05);
-        }
+    fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        self.cluster.state().log_entries += 1;
+        self.deliver(write).map_ok(|(outcome, _)| outcome).boxed()
+    }
+
+    fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
         Box::pin(async move {
-            self.request().await?;
-            {
-                let state = self.cluster.state();
-                // A blind insert has to learn that its conditions fail.
-                if transaction.is_some() && state.refuses_commits && state.data.accepts(&write) {
-                    return Err(error!(SYSTEM_ERROR, "the transaction has something to write"));
-                }
-                if state.is_full
-                    && !write.frees_space
-                    && write.changes.iter().any(|(_, value)| value.is_some())
-                {
-                    return Err(error!(DISK_FULL, "the disks are full"));
-                }
-                if state.has_faults && state.data.keys_tested(&write) > 2 * state.limits.operations {
-                    return Err(too_large("It has read too many keys.".into()));
+            loop {
+                let (outcome, at) = self.deliver(write.clone()).await?;
+                let state = &mut *self.cluster.state();
+                match (outcome, &write.conditions[0]) {
+                    (Outcome::Applied(timestamp), _) => {
+                        state.log_entries += 1;
+                        return Ok(Swap::Applied(timestamp));
+                    }
+                    (Outcome::Rejected, Condition::Written(key, expected)) => {
+                        let Read { value, written, .. } = state.data.get(key, at);
+                        let is_overtaken = written != *expected;
+                        return Ok(if is_overtaken {
+                            Swap::Overtaken(value.zip(written))
+                        } else {
+                            Swap::Rejected
+                        });
+                    }
+                    (Outcome::Rejected, _) => return Ok(Swap::Rejected),
+                    // The client library sends it again.
+                    (Outcome::Unknown(_), _) => {}
                 }
             }
-            // Such a write may even arrive after later ones of its client.
-            let is_unknown = self.cluster.fault(0.08);
-            let longest = if is_unknown && self.cluster.fault(0.3) { 100 } else { 2 };
-            let arrival = self.cluster.clock.now() + self.cluster.up_to(longest);
-            let number = {
-                let mut state = self.cluster.state();
-                let number = state.outcomes.len();
-                state.outcomes.push(None);
-                state.in_flight.insert((arrival, number), (write, transaction));
-                number
-            };
-            if is_unknown {
-                self.travel().await;
-                return Ok(Outcome::Unknown((!self.cluster.fault(0.2)).then(|| number.to_string())));
-            }
-            self.cluster.clock.until(arrival).await;
-            self.travel().await;
-            Ok(self.cluster.state().outcomes[number].clone().expect("the write has arrived"))
         })
     }
 

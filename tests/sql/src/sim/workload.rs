@@ -8,6 +8,7 @@ use sql_schema::mutant::Mutant as Schema;
 use sql_txn::mutant::Mutant as Txn;
 
 use super::Bug;
+use super::tickets::SERIES;
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -40,10 +41,13 @@ pub const CONTENTS: &[&str] = &[
 /// How the statements begin that draw from a sequence. That is no part of a transaction, so the serial execution leaves
 /// them out.
 pub const TICKET: &str = "SELECT nextval('tickets')";
+/// How those begin that set it. The value follows.
+pub const SET_TICKET: &str = "SELECT setval('tickets', ";
 /// It concerns only its session, so the serial execution leaves it out.
 pub const TEMPORARY: &str = "CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT 1";
 
 // In these, a semicolon separates the requests of a transaction, and `$a`, `$b` and `$c` are small random numbers.
+// `$s` is the start of a new series of tickets.
 
 const TRANSFERS: &[&str] = &[
     "UPDATE accounts SET balance = balance + 1 WHERE id = $a RETURNING balance",
@@ -235,6 +239,14 @@ const TICKETS: &[&str] = &[
     "BEGIN; SELECT nextval('tickets') FROM generate_series(0, $a); SELECT nextval('tickets'); COMMIT",
 ];
 
+/// Statements that move the sequence in either direction, and draws that see where it is.
+const SETVALS: &[&str] = &[
+    TICKET,
+    "SELECT setval('tickets', $s)",
+    "SELECT setval('tickets', $s, false); SELECT setval('tickets', $s); SELECT nextval('tickets')",
+    "BEGIN; SELECT setval('tickets', $s); SELECT nextval('tickets'); ROLLBACK",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
 const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS],
@@ -249,7 +261,7 @@ const MIXES: &[&[&[&str]]] = &[
     &[VIEWS, ITEMS],
     &[GROUPS],
     &[LOADS],
-    &[TICKETS],
+    &[TICKETS, TICKETS, SETVALS],
     &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE, VIEWS, LOADS],
 ];
 
@@ -267,11 +279,14 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Txn(Txn::LoadReplacesRows) => Some(LOADS),
         Bug::Txn(
             Txn::SequenceIsWrittenBlindly
-            | Txn::OvertakenSparesAreUsed
-            | Txn::LatecomerGetsSpare
-            | Txn::SparesAreReturnedBlindly
+            | Txn::OvertakenPrefetchIsUsed
+            | Txn::PrefetchIsUsedWithoutRead
+            | Txn::LatecomerGetsPrefetched
+            | Txn::PrefetchIsReturnedBlindly
             | Txn::OvertakenRunIsTakenBack
             | Txn::StatementUsesOldValues
+            | Txn::SetvalWaitsForCommit
+            | Txn::LateSetvalIsApplied
             | Txn::BlockIsTakenBlindly
             | Txn::NewClusterIsNotNoticed
             | Txn::ImportIsNotNoticed
@@ -307,6 +322,9 @@ pub fn transaction(seed: u64, random: &mut StdRng) -> Vec<String> {
     let mut text = (*kind.choose(random).unwrap()).to_owned();
     for name in ["$a", "$b", "$c"] {
         text = text.replace(name, &random.random_range(0..4).to_string());
+    }
+    while text.contains("$s") {
+        text = text.replacen("$s", &(random.random_range(1..1 << 40) * SERIES).to_string(), 1);
     }
     text.split("; ").map(str::to_owned).collect()
 }
