@@ -116,12 +116,12 @@ pub struct ViewQuery {
 /// Binds the query of a new view.
 pub fn view(node: &Node, environment: &dyn Environment) -> Result<ViewQuery> {
     let mut binder = Binder::new(environment, None);
-    binder.new_view = Some(ViewQuery::default());
+    binder.views.begin_creating();
     let query = binder.subselect(node, Usage::default())?;
     let columns = query.targets.iter().map(|target| ViewColumn {
         name: target.name.to_string(),
         ty: target.value.ty(),
         comment: None,
     });
-    Ok(ViewQuery { columns: columns.collect(), ..binder.new_view.unwrap_or_default() })
+    Ok(ViewQuery { columns: columns.collect(), ..binder.views.into_created() })
 }

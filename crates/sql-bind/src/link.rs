@@ -5,7 +5,8 @@ use std::mem;
 use sql_ir::{CteId, Expr, Output, Relation, Statement, SubqueryId};
 use sql_types::Result;
 
-use crate::binder::{Binder, BoundSubquery};
+use crate::binder::Binder;
+use crate::expr::BoundSubquery;
 use crate::query::{Cte, Target, one_row};
 
 impl Binder<'_> {
@@ -13,33 +14,30 @@ impl Binder<'_> {
         let rules = self.rules()?;
         let output = |Target { name, value, .. }| Output {
             name: name.to_string(),
-            origin: self.origin(&value),
+            origin: self.variables.origin(&value),
             value,
         };
         let mut outputs: Option<Vec<_>> = targets.map(|targets| targets.into_iter().map(output).collect());
+        let (bound_subqueries, bound_ctes) = (self.subqueries.into_vec(), self.ctes.into_vec());
         let mut linker = Linker {
-            subquery_ids: vec![None; self.subqueries.len()],
-            cte_ids: vec![None; self.ctes.len()],
-            bound_subqueries: self.subqueries,
-            bound_ctes: self.ctes,
+            subquery_ids: vec![None; bound_subqueries.len()],
+            cte_ids: vec![None; bound_ctes.len()],
+            bound_subqueries,
+            bound_ctes,
             subqueries: Vec::new(),
             ctes: Vec::new(),
         };
         linker.statement(&mut root, outputs.as_deref_mut().unwrap_or_default());
-        let vars = self.vars.iter().map(|info| match &info.qualifier {
-            Some(qualifier) if self.relations > 1 => format!("{qualifier}.{}", info.name),
-            _ => info.name.to_string(),
-        });
         Ok(Statement {
             root,
             outputs,
             subqueries: linker.subqueries,
             ctes: linker.ctes,
             parameters: self.parameters.finish()?,
-            vars: vars.collect(),
+            vars: self.variables.labels(),
             rules,
-            requirements: self.requirements.into_iter().collect(),
-            is_transient: self.is_transient,
+            requirements: self.footprint.requirements(),
+            is_transient: self.footprint.is_transient(),
         })
     }
 }
@@ -47,7 +45,7 @@ impl Binder<'_> {
 struct Linker {
     bound_subqueries: Vec<BoundSubquery>,
     bound_ctes: Vec<Cte>,
-    /// The new ids of those that have been reached.
+    /// The new ids of the queries that have been reached.
     subquery_ids: Vec<Option<SubqueryId>>,
     cte_ids: Vec<Option<CteId>>,
     subqueries: Vec<Relation>,

@@ -94,7 +94,8 @@ impl Binder<'_> {
 
     /// Looks up a type. Within a view, the name of an enum means what it did when the view was created.
     pub(crate) fn find_type(&mut self, name: &Name) -> Result<Option<Type>> {
-        if let Some((_, id)) = self.view.iter().flat_map(|view| &view.types).find(|(known, _)| known == name)
+        if let Some((_, id)) =
+            self.views.current().into_iter().flat_map(|view| &view.types).find(|(known, _)| known == name)
         {
             let ty = Type::of(Scalar::Enum(*id));
             let is_array =
@@ -103,7 +104,7 @@ impl Binder<'_> {
         }
         let found = sql_system::find_type(self.catalog(), self.environment.search_path(), name)?;
         if let Some(Type { scalar: Scalar::Enum(id), .. }) = found
-            && let Some(view) = self.dependencies()
+            && let Some(view) = self.views.dependencies()
             && !view.types.iter().any(|(known, _)| known == name)
         {
             view.types.push((name.clone(), id));

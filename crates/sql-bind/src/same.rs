@@ -85,10 +85,7 @@ impl Matcher<'_> {
     }
 
     fn subquery(&mut self, left: SubqueryId, right: SubqueryId) -> bool {
-        let subqueries = &self.binder.subqueries;
-        let (Some(left), Some(right)) = (subqueries.get(left.0), subqueries.get(right.0)) else {
-            return false;
-        };
+        let (left, right) = (self.binder.subqueries.get(left), self.binder.subqueries.get(right));
         self.renamed.push((left.vars.clone(), right.vars.start));
         left.vars.len() == right.vars.len() && self.relation(&left.relation, &right.relation)
     }

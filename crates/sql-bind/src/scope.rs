@@ -1,7 +1,6 @@
 //! What the names of columns and of the items of `FROM` mean.
 
 use std::collections::BTreeMap;
-use std::iter;
 use std::sync::Arc;
 
 use pg_query::protobuf::{Alias, ColumnRef};
@@ -21,7 +20,7 @@ pub(crate) struct Level {
     pub items: Vec<Item>,
     /// The number of items, from the first, that the current clause cannot see.
     pub hidden: usize,
-    /// The names of `WITH` queries, with their positions in [`Binder::ctes`] once they are bound.
+    /// The names of `WITH` queries, with their positions in [`Ctes`](crate::query::Ctes) once they are bound.
     pub ctes: Vec<(String, Option<usize>)>,
     pub clause: Clause,
     pub aggregates: Vec<Aggregate>,
@@ -136,6 +135,11 @@ impl Item {
 }
 
 impl Level {
+    /// Begins a clause that cannot see the first `hidden` items.
+    pub(crate) fn begin_clause(&mut self, clause: Clause, hidden: usize) {
+        (self.clause, self.hidden) = (clause, hidden);
+    }
+
     fn visible_items(&self) -> impl Iterator<Item = &Item> {
         self.items.iter().skip(self.hidden)
     }
@@ -179,14 +183,9 @@ fn ambiguous(name: &str) -> Error {
 }
 
 impl Binder<'_> {
-    /// Returns the levels whose names are visible, from the innermost.
-    pub(crate) fn levels(&self) -> impl Iterator<Item = &Level> {
-        iter::once(&self.level).chain(self.outer.iter().skip(self.floor).rev())
-    }
-
     /// Binds a column, or the whole row of an item.
     pub(crate) fn column_ref(&mut self, reference: &ColumnRef) -> Result<Expr> {
-        if self.level.clause == Clause::Default {
+        if self.scopes.current().clause == Clause::Default {
             fail!(
                 reference.location,
                 FEATURE_NOT_SUPPORTED,
@@ -194,9 +193,9 @@ impl Binder<'_> {
             );
         }
         let value = self.look_up(reference).map_err(|error| error.at(reference.location))?;
-        let mark = self.uses.len();
+        let mark = self.variables.mark();
         self.note_use(&value, reference.location);
-        self.expand((self.uses.len() - mark).saturating_sub(1))?;
+        self.expand((self.variables.mark() - mark).saturating_sub(1))?;
         Ok(value)
     }
 
@@ -217,7 +216,7 @@ impl Binder<'_> {
                 }
             });
         }
-        for level in self.levels() {
+        for level in self.scopes.visible() {
             if let Some(value) = level.column(name)? {
                 return Ok(value);
             }
@@ -232,9 +231,9 @@ impl Binder<'_> {
             None => true,
             Some(Some(schema)) if item.schema == Some(schema.id) => true,
             // The schema may have been renamed since the view was created.
-            Some(found) => found.is_none() && self.view.is_some(),
+            Some(found) => found.is_none() && self.views.current().is_some(),
         };
-        for level in self.levels() {
+        for level in self.scopes.visible() {
             let mut matches =
                 level.visible_items().filter(|it| it.name.as_deref() == Some(name) && in_schema(it));
             match (matches.next(), matches.next()) {
@@ -249,7 +248,12 @@ impl Binder<'_> {
     fn require_item(&self, parts: &[&str]) -> Result<&Item> {
         let (schema, name) = self.qualified(parts)?;
         self.find_item(schema, name)?.ok_or_else(|| {
-            if self.levels().flat_map(|level| &level.items).any(|item| item.name.as_deref() == Some(name)) {
+            if self
+                .scopes
+                .visible()
+                .flat_map(|level| &level.items)
+                .any(|item| item.name.as_deref() == Some(name))
+            {
                 error!(UNDEFINED_TABLE, "invalid reference to FROM-clause entry for table \"{name}\"")
             } else {
                 error!(UNDEFINED_TABLE, "missing FROM-clause entry for table \"{name}\"")
@@ -261,7 +265,7 @@ impl Binder<'_> {
     pub(crate) fn star(&mut self, reference: &ColumnRef) -> Result<Vec<Target>> {
         let (parts, location) = (strings(&reference.fields), reference.location);
         let items: Vec<_> = if parts.is_empty() {
-            self.level.visible_items().filter(|item| !item.is_qualified_only).collect()
+            self.scopes.current().visible_items().filter(|item| !item.is_qualified_only).collect()
         } else {
             vec![self.require_item(&parts).map_err(|error| error.at(location))?]
         };

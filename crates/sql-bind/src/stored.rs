@@ -1,7 +1,6 @@
 //! The SQL that descriptors store as text: defaults and checks.
 
 use std::collections::BTreeSet;
-use std::mem;
 
 use pg_query::protobuf::Node;
 use sql_catalog::{Action, Column, ColumnDefault, SUPERUSER, Table, Target};
@@ -9,7 +8,7 @@ use sql_functions::cast::Coercion;
 use sql_ir::{Expr, RowRules, Var};
 use sql_types::{Error, Oid, Result, Type, Value, error};
 
-use crate::binder::Binder;
+use crate::binder::{Binder, Change};
 use crate::expr::{Clause, Operand};
 use crate::parse::parse;
 use crate::scope::Item;
@@ -18,25 +17,7 @@ use crate::tree::required;
 /// About how many bytes of SQL make one node of a tree.
 pub(crate) const BYTES_PER_NODE: usize = 4;
 
-/// What a statement or a cascade does to the rows of a table.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Change {
-    Insert,
-    Update,
-    Delete,
-}
-
 impl Binder<'_> {
-    /// Binds stored text in a level of its own. Positions in that text would mean nothing to the client.
-    pub(crate) fn in_isolation<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let (mark, level) = (self.uses.len(), self.level_number() + 1);
-        let floor = mem::replace(&mut self.floor, level);
-        let result = self.in_new_level(bind);
-        self.floor = floor;
-        self.uses.truncate(mark);
-        result.map_err(|error| Error::new(error.state, &error.message))
-    }
-
     fn parse_expression(
         &mut self,
         text: &str,
@@ -53,17 +34,17 @@ impl Binder<'_> {
     pub(crate) fn show_row(&mut self, table: &Table) -> Result<Vec<Var>> {
         let (vars, columns) = self.new_columns(table.columns.iter().map(|it| (it.name.as_str(), it.ty)))?;
         let item = Item::new(Some(&table.name), columns);
-        self.level.items.push(Item { schema: Some(table.schema), ..item });
+        self.scopes.current_mut().items.push(Item { schema: Some(table.schema), ..item });
         Ok(vars)
     }
 
     pub(crate) fn check(&mut self, node: &Node) -> Result<Expr> {
-        self.level.clause = Clause::Check;
+        self.scopes.current_mut().clause = Clause::Check;
         self.condition(node, "CHECK")
     }
 
     pub(crate) fn default_expression(&mut self, node: &Node, column: &str, ty: Type) -> Result<Expr> {
-        self.level.clause = Clause::Default;
+        self.scopes.current_mut().clause = Clause::Default;
         let operand = self.operand(node)?;
         let from = operand.ty();
         self.coerce(operand, ty, Coercion::Assignment)?.ok_or_else(|| {
@@ -96,10 +77,10 @@ impl Binder<'_> {
     /// Returns the rules of the tables that the statement changes, and of those that its cascades can reach.
     pub(crate) fn rules(&mut self) -> Result<Vec<RowRules>> {
         let catalog = self.catalog();
-        let mut pending = mem::take(&mut self.changes);
+        let mut pending = self.footprint.take_changes();
         let owner = |(table, _): &(Oid, Change)| Ok(catalog.table(*table)?.access.owner);
         let owners = pending.iter().map(owner).chain([Ok(SUPERUSER)]).collect::<Result<Vec<_>>>()?;
-        // The second are those of other owners.
+        // The foreign tables are the reached tables that have other owners.
         let (mut reached, mut foreign) = (BTreeSet::new(), BTreeSet::new());
         while let Some((parent, change)) = pending.pop() {
             if !reached.insert((parent, change)) || change == Change::Insert {
@@ -122,10 +103,10 @@ impl Binder<'_> {
         }
         let tables: BTreeSet<Oid> = reached.into_iter().map(|(table, _)| table).collect();
         let rules = |id| {
-            let (table, calls) = (catalog.table(id)?, self.volatile_calls);
+            let (table, calls) = (catalog.table(id)?, self.footprint.volatile_calls());
             let rules = self.in_isolation(|binder| binder.rules_of(table))?;
             // They would run with the privileges of whoever changes the parent. PostgreSQL uses those of their owner.
-            if foreign.contains(&id) && self.volatile_calls > calls {
+            if foreign.contains(&id) && self.footprint.volatile_calls() > calls {
                 return Err(Error::unsupported(format!(
                     "a cascade into \"{}\", which has another owner and a volatile check or default,",
                     table.name

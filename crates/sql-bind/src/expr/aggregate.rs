@@ -22,16 +22,16 @@ impl Binder<'_> {
         if call.arguments.is_empty() && !node.agg_star {
             bail!(WRONG_OBJECT_TYPE, "{name}(*) must be used to call a parameterless aggregate function");
         }
-        let clause = mem::replace(&mut self.level.clause, Clause::Filter);
+        let clause = mem::replace(&mut self.scopes.current_mut().clause, Clause::Filter);
         let filter = node.agg_filter.as_deref().map(|filter| self.condition(filter, "FILTER")).transpose()?;
-        self.level.clause = clause;
+        self.scopes.current_mut().clause = clause;
         let order = node.agg_order.iter().map(|key| self.sort_key(key)).collect::<Result<Vec<_>>>()?;
         if node.agg_distinct {
             self.check_distinct(&call, &order)?;
         }
         let level = self.aggregate_level(mark)?;
         let mut aggregate = Aggregate { call, distinct: node.agg_distinct, order, filter, result: Var(0) };
-        let others = &self.outer.get(level).unwrap_or(&self.level).aggregates;
+        let others = &self.scopes.at(level).aggregates;
         let result = match others.iter().find(|other| self.same_aggregate(other, &aggregate)) {
             Some(other) => other.result,
             None if others.len() >= MAX_AGGREGATES => {
@@ -39,15 +39,14 @@ impl Binder<'_> {
             }
             None => {
                 let result = self.new_var(name, Role::Aggregate)?;
-                self.info_mut(result).level = level;
+                self.variables.info_mut(result).level = level;
                 aggregate.result = result;
-                self.outer.get_mut(level).unwrap_or(&mut self.level).aggregates.push(aggregate);
+                self.scopes.at_mut(level).aggregates.push(aggregate);
                 result
             }
         };
         // For its own query, the call hides the columns in it.
-        let inner = self.uses.split_off(mark);
-        self.uses.extend(inner.into_iter().filter(|it| it.level < level));
+        self.variables.forget_uses(mark, level);
         let value = Expr::Var(result, ty);
         self.note_use(&value, node.location);
         Ok(value)
@@ -71,14 +70,16 @@ impl Binder<'_> {
 
     /// An aggregate belongs to the innermost query whose columns it uses.
     fn aggregate_level(&self, mark: usize) -> Result<usize> {
-        let current = self.level_number();
+        let current = self.scopes.current_number();
         let level = self
+            .variables
             .uses_since(mark)
             .map(|it| it.level)
             .filter(|level| *level <= current)
             .max()
             .unwrap_or(current);
-        if let Some(inner) = self.uses_since(mark).find(|it| it.level == level && it.role == Role::Aggregate)
+        if let Some(inner) =
+            self.variables.uses_since(mark).find(|it| it.level == level && it.role == Role::Aggregate)
         {
             fail!(inner.location, GROUPING_ERROR, "aggregate function calls cannot be nested");
         }
@@ -92,7 +93,7 @@ impl Binder<'_> {
         if let Some(location) = self.find_use(mark, Role::Window) {
             fail!(location, GROUPING_ERROR, "aggregate function calls cannot contain window function calls");
         }
-        let clause = self.outer.get(level).unwrap_or(&self.level).clause;
+        let clause = self.scopes.at(level).clause;
         if !clause.allows_aggregates() {
             bail!(GROUPING_ERROR, "aggregate functions are not allowed in {}", clause.name());
         }

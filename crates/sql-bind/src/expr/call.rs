@@ -30,7 +30,7 @@ impl Binder<'_> {
             return self.ordered_set(call);
         }
         let (schema, name) = self.qualified(&strings(&call.funcname))?;
-        let mark = self.uses.len();
+        let mark = self.variables.mark();
         let mut arguments = self.arguments(call, name)?;
         let is_built_in = match schema {
             None | Some("pg_catalog") => true,
@@ -162,7 +162,9 @@ impl Binder<'_> {
         let arguments =
             operands.into_iter().zip(&types).map(|(it, ty)| self.convert(it, *ty, Coercion::Implicit));
         let arguments = arguments.collect::<Result<_>>()?;
-        self.volatile_calls += usize::from(function.volatility == Volatility::Volatile);
+        if function.volatility == Volatility::Volatile {
+            self.footprint.count_volatile_call();
+        }
         Ok(Application { function, arguments, types, result, has_keywords: false })
     }
 

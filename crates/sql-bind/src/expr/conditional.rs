@@ -12,7 +12,7 @@ use crate::tree::{self, required};
 
 impl Binder<'_> {
     pub(super) fn case(&mut self, case: &CaseExpr) -> Result<Expr> {
-        let mark = self.uses.len();
+        let mark = self.variables.mark();
         let mut shared = Shared::default();
         let mut subject = None;
         if let Some(node) = case.arg.as_deref() {
@@ -20,7 +20,7 @@ impl Binder<'_> {
             let value = self.settle(operand)?;
             let operand = Operand { value, location: tree::location(node) };
             // The variable tells the printer of a stored expression which form of CASE it was.
-            let share = if self.level.clause.is_stored() { Self::bind_once } else { Self::share };
+            let share = if self.scopes.current().clause.is_stored() { Self::bind_once } else { Self::share };
             subject = Some(share(self, operand, &mut shared)?);
         }
         let (mut conditions, mut results) = (Vec::new(), Vec::new());
@@ -43,7 +43,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn coalesce(&mut self, coalesce: &CoalesceExpr) -> Result<Expr> {
-        let mark = self.uses.len();
+        let mark = self.variables.mark();
         let operands = self.operands(&coalesce.args)?;
         let (values, ty) = self.unify("COALESCE", operands)?;
         self.forbid_sets(mark, "COALESCE")?;

@@ -44,7 +44,9 @@ impl Binder<'_> {
             NodeEnum::SubLink(link) => match link.sub_link_type() {
                 SubLinkType::ExistsSublink => Some("exists"),
                 SubLinkType::ArraySublink => Some("array"),
-                SubLinkType::ExprSublink => self.level.subquery_names.get(&link.location).map(|name| &**name),
+                SubLinkType::ExprSublink => {
+                    self.scopes.current().subquery_names.get(&link.location).map(|name| &**name)
+                }
                 _ => None,
             },
             _ => None,

@@ -66,14 +66,14 @@ impl Binder<'_> {
         let place = |all: &[(String, Type, String)]| {
             all.binary_search_by_key(&(literal, ty), |(text, ty, _)| (text, *ty))
         };
-        if let Some(view) = &self.view
+        if let Some(view) = self.views.current()
             && let Ok(at) = place(&view.literals)
         {
             return text::parse(&view.literals[at].2, ty, context);
         }
-        self.is_transient = true;
+        self.footprint.set_transient();
         let value = text::parse(literal, ty, context)?;
-        if let Some(view) = self.dependencies()
+        if let Some(view) = self.views.dependencies()
             && let Err(at) = place(&view.literals)
         {
             view.literals.insert(at, (literal.to_owned(), ty, text::format(&value, ty, context)?));
@@ -86,14 +86,19 @@ impl Binder<'_> {
         // No name in FROM has an empty schema.
         let name = Name { schema: Some(String::new()), name: literal.to_owned() };
         if let Some(source) =
-            self.view.iter().flat_map(|view| &view.sources).find(|source| source.name == name)
+            self.views.current().into_iter().flat_map(|view| &view.sources).find(|source| source.name == name)
         {
             return Ok(Value::Int(source.id.into()));
         }
         let value = text::parse(literal, Type::REGCLASS, self.environment.context())?;
         let id = Oid::try_from(value.as_int()?).unwrap_or(0);
         if id >= FIRST_USER_OID && self.catalog().object(id).is_some() {
-            self.note_source(name, |name| ViewSource { name, id, columns: Vec::new(), used: Vec::new() });
+            self.views.note_source(name, |name| ViewSource {
+                name,
+                id,
+                columns: Vec::new(),
+                used: Vec::new(),
+            });
         }
         Ok(value)
     }

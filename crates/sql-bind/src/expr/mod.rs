@@ -26,6 +26,7 @@ pub(crate) use self::clause::Clause;
 pub(crate) use self::parameter::Parameters;
 pub(crate) use self::record::Fields;
 pub(crate) use self::sets::{SetCall, join_sets};
+pub(crate) use self::subquery::{BoundSubquery, Subqueries};
 pub(crate) use self::window::Windows;
 use crate::binder::{Binder, Role};
 use crate::tree::{self, required};

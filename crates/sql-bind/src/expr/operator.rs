@@ -61,7 +61,7 @@ impl Binder<'_> {
     /// Returns whether a comparison does without a cast that would leave the value as it is, and so can use an index.
     /// Checks and defaults keep such casts of text, because `pg_get_expr` shows them.
     pub(super) fn compares_as(&self, from: Type, to: Type) -> bool {
-        let is_stored = self.level.clause.is_stored();
+        let is_stored = self.scopes.current().clause.is_stored();
         are_numbers_of_one_kind(from, to) || (from.base() == Type::VARCHAR && to == Type::TEXT && !is_stored)
     }
 

@@ -21,7 +21,7 @@ impl Binder<'_> {
         let ([key], true) = (&call.agg_order[..], is_known && is_plain) else { return Err(refusal()) };
 
         let fractions = self.operands(&call.args)?;
-        let volatile_calls = self.volatile_calls;
+        let volatile_calls = self.footprint.volatile_calls();
         let array_agg = NodeEnum::String(protobuf::String { sval: "array_agg".to_owned() });
         let sorted = self.function_call(&FuncCall {
             funcname: vec![Node { node: Some(array_agg) }],
@@ -30,7 +30,7 @@ impl Binder<'_> {
             ..call.clone()
         })?;
         // A volatile value would be computed twice: to collect it, and to sort by it.
-        if self.volatile_calls > volatile_calls
+        if self.footprint.volatile_calls() > volatile_calls
             || !fractions.iter().all(|fraction| can_coerce(fraction.ty(), Type::FLOAT8, Coercion::Implicit))
             || name == "percentile_cont" && !can_coerce(sorted.ty(), Type::FLOAT8.array(), Coercion::Implicit)
         {

@@ -61,7 +61,7 @@ impl Binder<'_> {
         let left = self.side(left)?;
         let mut items = Vec::with_capacity(list.len());
         for node in list {
-            let mark = self.uses.len();
+            let mark = self.variables.mark();
             items.push((self.side(node)?, self.find_use(mark, Role::Column).is_none()));
         }
         let common = self.common_type_of_constants(&left, &items);

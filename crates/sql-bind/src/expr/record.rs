@@ -149,7 +149,7 @@ impl Binder<'_> {
     /// Returns the fields of a record, if they are known before the statement runs.
     pub(crate) fn fields(&self, record: &Expr) -> Option<Fields> {
         match record {
-            Expr::Var(var, _) => self.info(*var).fields.clone(),
+            Expr::Var(var, _) => self.variables.info(*var).fields.clone(),
             Expr::Record(fields) => {
                 Some(fields.iter().map(|(name, value)| (name.clone(), value.ty())).collect())
             }

@@ -30,16 +30,16 @@ pub(crate) fn join_sets(mut relation: Relation, mut sets: Vec<SetCall>) -> Relat
 
 impl Binder<'_> {
     pub(super) fn set_call(&mut self, application: Application, location: i32) -> Result<Expr> {
-        if !self.level.clause.allows_sets() {
+        if !self.scopes.current().clause.allows_sets() {
             bail!(
                 FEATURE_NOT_SUPPORTED,
                 "set-returning functions are not allowed in {}",
-                self.level.clause.name()
+                self.scopes.current().clause.name()
             );
         }
         let (function, ty) = (application.function, application.result);
         let call = Expr::Call(Box::new(application));
-        let sets = &self.level.sets;
+        let sets = &self.scopes.current().sets;
         let repeated = sets
             .iter()
             .find(|set| function.volatility != Volatility::Volatile && self.same(&set.call, &call));
@@ -52,7 +52,7 @@ impl Binder<'_> {
         }
         let mut nesting = 0;
         walk::vars(&call, &mut |var| {
-            if self.info(var).role == Role::Set
+            if self.variables.info(var).role == Role::Set
                 && let Some(inner) = sets.iter().find(|set| set.result == var)
             {
                 nesting = nesting.max(inner.nesting + 1);
@@ -61,7 +61,7 @@ impl Binder<'_> {
         let result = self.var_for(function.name, Role::Set, &call)?;
         let value = Expr::Var(result, ty);
         self.note_use(&value, location);
-        self.level.sets.push(SetCall { call, result, nesting });
+        self.scopes.current_mut().sets.push(SetCall { call, result, nesting });
         Ok(value)
     }
 

@@ -1,13 +1,37 @@
 //! Subqueries in expressions.
 
+use std::ops::Range;
+
 use pg_query::protobuf::{Node, SubLink, SubLinkType};
-use sql_ir::{Expr, Subquery, SubqueryId};
+use sql_ir::{Expr, Relation, Subquery, SubqueryId};
 use sql_types::{Error, Result};
 
 use super::{Operand, Shared, not};
-use crate::binder::{Binder, BoundSubquery, Role};
+use crate::binder::{Binder, Role, Use};
 use crate::query::Usage;
 use crate::tree::required;
+
+/// The subqueries in the expressions of a statement, in the order in which they were bound.
+#[derive(Default)]
+pub(crate) struct Subqueries(Vec<BoundSubquery>);
+
+impl Subqueries {
+    pub(crate) fn get(&self, id: SubqueryId) -> &BoundSubquery {
+        &self.0[id.0]
+    }
+
+    pub(crate) fn into_vec(self) -> Vec<BoundSubquery> {
+        self.0
+    }
+}
+
+pub(crate) struct BoundSubquery {
+    pub relation: Relation,
+    /// The numbers of the variables that it defines.
+    pub vars: Range<usize>,
+    /// Its references to the columns of the query directly around it, outside the aggregates of that query.
+    pub correlation: Vec<Use>,
+}
 
 impl Binder<'_> {
     pub(super) fn sublink(&mut self, link: &SubLink) -> Result<Expr> {
@@ -52,23 +76,34 @@ impl Binder<'_> {
 
     /// Binds the query, and returns its columns.
     pub(crate) fn subquery(&mut self, link: &SubLink) -> Result<(SubqueryId, Vec<Expr>)> {
-        if !self.level.clause.allows_subqueries() {
-            let clause = self.level.clause.name().trim_end_matches('s');
+        if !self.scopes.current().clause.allows_subqueries() {
+            let clause = self.scopes.current().clause.name().trim_end_matches('s');
             fail!(link.location, FEATURE_NOT_SUPPORTED, "cannot use subquery in {clause}");
         }
-        let (mark, first_var, level) = (self.uses.len(), self.vars.len(), self.level_number());
+        let (mark, first_var, level) =
+            (self.variables.mark(), self.variables.count(), self.scopes.current_number());
         let mut query = self.subselect(required(link.subselect.as_deref())?, Usage::default())?;
         if link.sub_link_type() == SubLinkType::ExistsSublink {
             query.targets.clear();
         }
         if let Some(first) = query.targets.first() {
-            self.level.subquery_names.insert(link.location, first.name.clone());
+            self.scopes.current_mut().subquery_names.insert(link.location, first.name.clone());
         }
         let (relation, columns) = self.materialize(query, level + 1)?;
-        let correlation =
-            self.uses_since(mark).filter(|it| it.level == level && it.role == Role::Column).collect();
-        self.subqueries.push(BoundSubquery { relation, vars: first_var..self.vars.len(), correlation });
-        Ok((SubqueryId(self.subqueries.len() - 1), columns.into_iter().map(|column| column.value).collect()))
+        let correlation = self
+            .variables
+            .uses_since(mark)
+            .filter(|it| it.level == level && it.role == Role::Column)
+            .collect();
+        self.subqueries.0.push(BoundSubquery {
+            relation,
+            vars: first_var..self.variables.count(),
+            correlation,
+        });
+        Ok((
+            SubqueryId(self.subqueries.0.len() - 1),
+            columns.into_iter().map(|column| column.value).collect(),
+        ))
     }
 
     /// Returns the comparison of `left` with a row of a subquery, and what has to be evaluated before the first row.
@@ -79,10 +114,10 @@ impl Binder<'_> {
         columns: Vec<Expr>,
         location: i32,
     ) -> Result<(Expr, Shared)> {
-        let before = (self.volatile_calls, self.subqueries.len());
+        let before = (self.footprint.volatile_calls(), self.subqueries.0.len());
         let mut left = self.side(left)?;
         let mut shared = Shared::default();
-        if before != (self.volatile_calls, self.subqueries.len()) {
+        if before != (self.footprint.volatile_calls(), self.subqueries.0.len()) {
             left = self.share_side(left, &mut shared)?;
         }
         let left = left.into_fields();

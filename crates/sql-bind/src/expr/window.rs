@@ -82,7 +82,7 @@ impl Binder<'_> {
         }
         for node in definitions {
             let definition = contents!(node, WindowDef)?;
-            if self.level.windows.named(&definition.name).is_ok() {
+            if self.scopes.current().windows.named(&definition.name).is_ok() {
                 fail!(
                     definition.location,
                     WINDOWING_ERROR,
@@ -91,7 +91,7 @@ impl Binder<'_> {
                 );
             }
             let window = self.window(definition).map_err(|error| error.at(definition.location))?;
-            self.level.windows.named.push((definition.name.clone(), window));
+            self.scopes.current_mut().windows.named.push((definition.name.clone(), window));
         }
         Ok(())
     }
@@ -103,21 +103,25 @@ impl Binder<'_> {
         if call.agg_filter.is_some() {
             bail!(FEATURE_NOT_SUPPORTED, "FILTER is not implemented for non-aggregate window functions");
         }
-        if !self.level.clause.allows_windows() {
-            bail!(WINDOWING_ERROR, "window functions are not allowed in {}", self.level.clause.name());
+        if !self.scopes.current().clause.allows_windows() {
+            bail!(
+                WINDOWING_ERROR,
+                "window functions are not allowed in {}",
+                self.scopes.current().clause.name()
+            );
         }
         let window = if over.name.is_empty() {
             self.window(over)
         } else {
-            self.level.windows.named(&over.name).cloned()
+            self.scopes.current().windows.named(&over.name).cloned()
         };
         let window = window.map_err(|error| error.at(over.location))?;
-        let calls = &self.level.windows.calls;
+        let calls = &self.scopes.current().windows.calls;
         let result = match calls.iter().find(|call| call.0 == ranking && call.1 == window) {
             Some(call) => call.2,
             None => {
                 let result = self.nested(calls.len(), |binder| binder.new_var(name, Role::Window))?;
-                self.level.windows.calls.push((ranking, window, result));
+                self.scopes.current_mut().windows.calls.push((ranking, window, result));
                 result
             }
         };
@@ -128,7 +132,7 @@ impl Binder<'_> {
 
     fn window(&mut self, definition: &WindowDef) -> Result<Window> {
         let mut window = self.inherited(definition)?;
-        let clause = mem::replace(&mut self.level.clause, Clause::WindowDefinition);
+        let clause = mem::replace(&mut self.scopes.current_mut().clause, Clause::WindowDefinition);
         for node in &definition.order_clause {
             let SortKey { value, direction } = self.sort_key(node)?;
             window.order.push(SortKey { value: self.window_key(value)?, direction });
@@ -139,7 +143,7 @@ impl Binder<'_> {
             let value = self.settle(operand)?;
             window.partition.push(self.window_key(value)?);
         }
-        self.level.clause = clause;
+        self.scopes.current_mut().clause = clause;
         if definition.frame_options & FRAME_GROUPS != 0 && window.order.is_empty() {
             bail!(WINDOWING_ERROR, "GROUPS mode requires an ORDER BY clause");
         }
@@ -154,7 +158,7 @@ impl Binder<'_> {
         if name.is_empty() {
             return Ok(Window::default());
         }
-        let base = self.level.windows.named(name)?.clone();
+        let base = self.scopes.current().windows.named(name)?.clone();
         if !definition.partition_clause.is_empty() {
             bail!(WINDOWING_ERROR, "cannot override PARTITION BY clause of window \"{name}\"");
         }
@@ -169,7 +173,7 @@ impl Binder<'_> {
     }
 
     fn window_key(&mut self, value: Expr) -> Result<Expr> {
-        let (ty, keys) = (value.ty(), &self.level.windows.keys);
+        let (ty, keys) = (value.ty(), &self.scopes.current().windows.keys);
         if let Some((var, _)) = keys.iter().find(|(_, key)| self.same(key, &value)) {
             return Ok(Expr::Var(*var, ty));
         }
@@ -177,7 +181,7 @@ impl Binder<'_> {
             bail!(TOO_MANY_COLUMNS, "target lists can have at most {MAX_TARGETS} entries");
         }
         let var = self.new_var("key", Role::Temporary)?;
-        self.level.windows.keys.push((var, value));
+        self.scopes.current_mut().windows.keys.push((var, value));
         Ok(Expr::Var(var, ty))
     }
 }

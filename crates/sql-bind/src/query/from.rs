@@ -23,15 +23,15 @@ impl Binder<'_> {
         mut relation: Option<Relation>,
     ) -> Result<Option<Relation>> {
         for node in nodes {
-            let first = self.level.items.len();
+            let first = self.scopes.current().items.len();
             let next = self.nested(nodes.len(), |binder| binder.bind_item(node, false))?;
-            self.level.check_names(0, first)?;
+            self.scopes.current().check_names(0, first)?;
             relation = Some(match relation {
                 Some(left) => join(JoinKind::Inner, left, next, None),
                 None => next,
             });
         }
-        self.level.hidden = 0;
+        self.scopes.current_mut().hidden = 0;
         Ok(relation)
     }
 
@@ -55,10 +55,10 @@ impl Binder<'_> {
         mut item: Item,
         is_nullable: bool,
     ) -> Result<Relation> {
-        self.relations += 1;
+        self.variables.count_from_item();
         for column in &item.columns {
             if let Expr::Var(var, _) = column.value {
-                let qualifier = &mut self.info_mut(var).qualifier;
+                let qualifier = &mut self.variables.info_mut(var).qualifier;
                 *qualifier = qualifier.take().or_else(|| item.name.clone());
             }
         }
@@ -69,25 +69,25 @@ impl Binder<'_> {
             relation = compute(relation, vec![(var, boolean(true))]);
             item.witness = Some(Expr::Var(var, Type::BOOL));
         }
-        self.level.items.push(item);
+        self.scopes.current_mut().items.push(item);
         Ok(relation)
     }
 
     fn subquery_item(&mut self, subquery: &RangeSubselect, is_nullable: bool) -> Result<(Relation, Item)> {
         let alias = subquery.alias.as_ref();
         let is_locked = self.is_locked(alias_name(alias), is_nullable)?;
-        self.level.clause = Clause::FromSubquery;
-        self.level.hidden = if subquery.lateral { 0 } else { self.level.items.len() };
+        let level = self.scopes.current_mut();
+        level.begin_clause(Clause::FromSubquery, if subquery.lateral { 0 } else { level.items.len() });
         let query = self
             .subselect(required(subquery.subquery.as_deref())?, Usage { is_locked, keeps_unknown: false })?;
-        let (relation, columns) = self.materialize(query, self.level_number())?;
+        let (relation, columns) = self.materialize(query, self.scopes.current_number())?;
         Ok((relation, Item::new(None, columns).with_alias(alias)?))
     }
 
     pub(super) fn is_locked(&self, name: Option<&str>, is_nullable: bool) -> Result<bool> {
-        let is_locked = self.level.locks.cover(name);
+        let is_locked = self.scopes.current().locks.cover(name);
         if is_locked && is_nullable {
-            let spelling = self.level.locks.spelling();
+            let spelling = self.scopes.current().locks.spelling();
             fail!(
                 -1,
                 FEATURE_NOT_SUPPORTED,

@@ -16,7 +16,7 @@ use crate::tree::{self, required, strings};
 
 impl Binder<'_> {
     pub(super) fn function_item(&mut self, node: &RangeFunction) -> Result<(Relation, Item)> {
-        (self.level.clause, self.level.hidden) = (Clause::FromFunction, 0);
+        self.scopes.current_mut().begin_clause(Clause::FromFunction, 0);
         if !node.coldeflist.is_empty() {
             return self.record_item(node);
         }
@@ -50,7 +50,7 @@ impl Binder<'_> {
             self.new_columns(node.ordinality.then_some(("ordinality", Type::INT8)).into_iter())?;
         columns.extend(more);
         let item = Item { is_scalar, ..Item::new(Some(&name), columns) }.with_alias(node.alias.as_ref())?;
-        self.level.locks.forbid_name(item.name.as_deref(), "a function")?;
+        self.scopes.current().locks.forbid_name(item.name.as_deref(), "a function")?;
         Ok((Relation::Functions { calls, ordinality: ordinality.first().copied() }, item))
     }
 
@@ -58,10 +58,11 @@ impl Binder<'_> {
     fn table_function(&mut self, node: &Node) -> Result<(Arc<str>, Expr)> {
         let operand = self.operand(node)?;
         let value = self.settle(operand)?;
-        let call = match self.level.sets.pop() {
+        let call = match self.scopes.current_mut().sets.pop() {
             None => value,
             Some(set)
-                if matches!(value, Expr::Var(var, _) if var == set.result) && self.level.sets.is_empty() =>
+                if matches!(value, Expr::Var(var, _) if var == set.result)
+                    && self.scopes.current().sets.is_empty() =>
             {
                 set.call
             }

@@ -45,7 +45,11 @@ impl Binder<'_> {
     fn check_key(&self, key: &Target) -> Result<()> {
         let mut roles = Vec::new();
         walk::vars(&key.value, &mut |var| {
-            roles.extend(Some(self.info(var)).filter(|it| it.level == self.level_number()).map(|it| it.role));
+            roles.extend(
+                Some(self.variables.info(var))
+                    .filter(|it| it.level == self.scopes.current_number())
+                    .map(|it| it.role),
+            );
         });
         if roles.contains(&Role::Aggregate) {
             fail!(key.location, GROUPING_ERROR, "aggregate functions are not allowed in GROUP BY");
@@ -68,11 +72,12 @@ impl Binder<'_> {
         let mut keys = Vec::new();
         for &position in positions {
             let Target { name, value, .. } = &targets[position];
-            let name = if let Expr::Var(var, _) = value { &self.info(*var).name } else { name };
+            let name = if let Expr::Var(var, _) = value { &self.variables.info(*var).name } else { name };
             keys.push((self.var_for(name.clone(), Role::Temporary, value)?, value.clone()));
         }
         let input = join_sets(input, self.take_sets_of(&keys));
-        let (mut windows, mut sets) = (mem::take(&mut self.level.windows), mem::take(&mut self.level.sets));
+        let level = self.scopes.current_mut();
+        let (mut windows, mut sets) = (mem::take(&mut level.windows), mem::take(&mut level.sets));
         let mut grouping = Grouping::new(self, &keys, mark);
         let later = targets.iter_mut().map(|target| &mut target.value).chain(having);
         for value in later.chain(windows.keys.iter_mut().map(|(_, key)| key)) {
@@ -83,8 +88,9 @@ impl Binder<'_> {
         }
         let dependents = Vec::from_iter(grouping.dependents);
         self.note_primary_keys(&keys, &dependents);
-        (self.level.windows, self.level.sets) = (windows, sets);
-        let aggregates = mem::take(&mut self.level.aggregates);
+        let level = self.scopes.current_mut();
+        (level.windows, level.sets) = (windows, sets);
+        let aggregates = mem::take(&mut level.aggregates);
         Ok(Relation::Group { input: Box::new(input), keys, dependents, aggregates })
     }
 
@@ -92,8 +98,9 @@ impl Binder<'_> {
     fn note_primary_keys(&mut self, keys: &[(Var, Expr)], dependents: &[Var]) {
         let is_key = |var: &Var| keys.iter().any(|(_, key)| matches!(key, Expr::Var(it, _) if it == var));
         for var in dependents.iter().filter(|var| !is_key(var)) {
-            let table = self.info(*var).origin.and_then(|(table, _)| self.catalog().table(table).ok());
-            if let Some((table, view)) = table.zip(self.dependencies())
+            let table =
+                self.variables.info(*var).origin.and_then(|(table, _)| self.catalog().table(table).ok());
+            if let Some((table, view)) = table.zip(self.views.dependencies())
                 && !view.keys.contains(&table.primary.id)
             {
                 view.keys.push(table.primary.id);
@@ -105,14 +112,14 @@ impl Binder<'_> {
     fn take_sets_of(&mut self, keys: &[(Var, Expr)]) -> Vec<SetCall> {
         let mut needed = BTreeSet::new();
         keys.iter().for_each(|(_, key)| walk::vars(key, &mut |var| needed.extend([var])));
-        for set in self.level.sets.iter().rev() {
+        for set in self.scopes.current().sets.iter().rev() {
             if needed.contains(&set.result) {
                 walk::vars(&set.call, &mut |var| needed.extend([var]));
             }
         }
         let is_needed = |set: &mut SetCall| needed.contains(&set.result);
-        let sets: Vec<_> = self.level.sets.extract_if(.., is_needed).collect();
-        sets.iter().for_each(|set| self.info_mut(set.result).role = Role::Column);
+        let sets: Vec<_> = self.scopes.current_mut().sets.extract_if(.., is_needed).collect();
+        sets.iter().for_each(|set| self.variables.info_mut(set.result).role = Role::Column);
         sets
     }
 }
@@ -132,7 +139,7 @@ impl<'a> Grouping<'a> {
         let columns =
             keys.iter().filter_map(|(_, key)| if let Expr::Var(var, _) = key { Some(*var) } else { None });
         let mut constant: BTreeSet<_> = columns.collect();
-        for item in &binder.level.items {
+        for item in &binder.scopes.current().items {
             if !item.key.is_empty() && item.key.iter().all(|var| constant.contains(var)) {
                 item.columns
                     .iter()
@@ -161,10 +168,14 @@ impl<'a> Grouping<'a> {
                 }
             }
             Expr::Var(var, _) => {
-                let info = self.binder.info(*var);
-                if info.level == self.binder.level_number() && info.role == Role::Column && !self.keep(*var) {
+                let info = self.binder.variables.info(*var);
+                if info.level == self.binder.scopes.current_number()
+                    && info.role == Role::Column
+                    && !self.keep(*var)
+                {
                     fail!(
                         self.binder
+                            .variables
                             .uses_since(self.mark)
                             .find(|it| it.var == *var)
                             .map_or(-1, |it| it.location),
@@ -175,7 +186,7 @@ impl<'a> Grouping<'a> {
                 }
             }
             Expr::Subquery(id, _) => {
-                for outer in &self.binder.subqueries[id.0].correlation {
+                for outer in &self.binder.subqueries.get(*id).correlation {
                     if !self.keep(outer.var) {
                         let name = self.name(outer.var);
                         fail!(
@@ -205,10 +216,11 @@ impl<'a> Grouping<'a> {
             Some(format!("{}.{}", item.name.as_deref().unwrap_or("unnamed_subquery"), column.name))
         };
         self.binder
-            .level
+            .scopes
+            .current()
             .items
             .iter()
             .find_map(in_item)
-            .unwrap_or_else(|| self.binder.info(var).name.to_string())
+            .unwrap_or_else(|| self.binder.variables.info(var).name.to_string())
     }
 }

@@ -18,13 +18,13 @@ impl Binder<'_> {
     pub(super) fn join_item(&mut self, node: &JoinExpr, is_nullable: bool) -> Result<(Relation, Item)> {
         let pads_left = matches!(node.jointype(), JoinType::JoinRight | JoinType::JoinFull);
         let pads_right = matches!(node.jointype(), JoinType::JoinLeft | JoinType::JoinFull);
-        let first = self.level.items.len();
+        let first = self.scopes.current().items.len();
         let left = self.bind_item(required(node.larg.as_deref())?, is_nullable || pads_left)?;
-        let second = self.level.items.len();
+        let second = self.scopes.current().items.len();
         self.set_access(first, if pads_left { Access::Premature } else { Access::Allowed });
         let right = self.bind_item(required(node.rarg.as_deref())?, is_nullable || pads_right)?;
         self.set_access(first, Access::Allowed);
-        self.level.check_names(first, second)?;
+        self.scopes.current().check_names(first, second)?;
         let (condition, item) = self.join_columns(node, first, second)?;
         let relation = match (pads_left, pads_right) {
             (false, false) => join(JoinKind::Inner, left, right, condition),
@@ -36,27 +36,27 @@ impl Binder<'_> {
     }
 
     fn set_access(&mut self, first: usize, access: Access) {
-        self.level.items.iter_mut().skip(first).for_each(|item| item.access = access);
+        self.scopes.current_mut().items.iter_mut().skip(first).for_each(|item| item.access = access);
     }
 
     /// Returns the condition and the columns of a join, whose sides begin at the items `first` and `second`.
     fn join_columns(&mut self, node: &JoinExpr, first: usize, second: usize) -> Result<(Option<Expr>, Item)> {
-        let mut left = required(self.level.items.get(second - 1))?.columns.clone();
-        let mut right = required(self.level.items.last())?.columns.clone();
+        let mut left = required(self.scopes.current().items.get(second - 1))?.columns.clone();
+        let mut right = required(self.scopes.current().items.last())?.columns.clone();
         self.expand(left.len() + right.len())?;
         let (mut columns, tests) = self.merge_columns(node, &mut left, &mut right)?;
-        (self.level.clause, self.level.hidden) = (Clause::JoinCondition, first);
+        self.scopes.current_mut().begin_clause(Clause::JoinCondition, first);
         let condition = match node.quals.as_deref() {
             Some(condition) => Some(self.condition(condition, "JOIN/ON")?),
             None => (!tests.is_empty()).then(|| all(tests)),
         };
         if let Some(name) = alias_name(node.join_using_alias.as_ref()) {
-            let position = self.level.items.len();
-            self.level.items.push(Item::new(Some(name), columns.clone()));
-            self.level.check_names(first, position)?;
+            let position = self.scopes.current().items.len();
+            self.scopes.current_mut().items.push(Item::new(Some(name), columns.clone()));
+            self.scopes.current().check_names(first, position)?;
         }
-        self.level.locks.forbid_name(alias_name(node.alias.as_ref()), "a join")?;
-        for side in self.level.items.iter_mut().skip(first) {
+        self.scopes.current().locks.forbid_name(alias_name(node.alias.as_ref()), "a join")?;
+        for side in self.scopes.current_mut().items.iter_mut().skip(first) {
             side.is_qualified_only = true;
             side.name.take_if(|_| node.alias.is_some());
         }

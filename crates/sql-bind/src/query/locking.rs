@@ -41,7 +41,7 @@ impl Locks {
 
 impl Binder<'_> {
     pub(super) fn locking_clauses(&mut self, nodes: &[Node], is_inherited: bool) -> Result<()> {
-        let locks = &mut self.level.locks;
+        let locks = &mut self.scopes.current_mut().locks;
         (locks.cover_all, locks.spelling) = (is_inherited, is_inherited.then_some("FOR UPDATE"));
         for node in nodes {
             let clause = contents!(node, LockingClause)?;
@@ -65,21 +65,21 @@ impl Binder<'_> {
                 }
                 locks.names.insert(name.relname.clone(), name.location);
             }
-            self.volatile_calls += 1;
+            self.footprint.count_volatile_call();
         }
         Ok(())
     }
 
     /// Fails if there is a locking clause, in a query whose rows are not those of tables.
     pub(super) fn forbid_locks(&self, construct: &str) -> Result<()> {
-        match self.level.locks.spelling {
+        match self.scopes.current().locks.spelling {
             Some(spelling) => bail!(FEATURE_NOT_SUPPORTED, "{spelling} is not allowed with {construct}"),
             None => Ok(()),
         }
     }
 
     pub(super) fn check_locks(&self, select: &SelectStmt) -> Result<()> {
-        let level = &self.level;
+        let level = self.scopes.current();
         let Some(spelling) = level.locks.spelling else { return Ok(()) };
         let obstacles = [
             (!select.distinct_clause.is_empty(), "DISTINCT clause"),

@@ -122,7 +122,7 @@ impl Binder<'_> {
                 rules
             }
         };
-        Ok(ViewRules { registers: self.vars.len(), ..rules })
+        Ok(ViewRules { registers: self.variables.count(), ..rules })
     }
 
     /// Completes the rules of a grouping, and returns what takes its place: the sums of the slots of each group.

@@ -23,7 +23,7 @@ use sql_types::{Error, Result, Type};
 
 pub(crate) use self::locking::Locks;
 pub(crate) use self::table::scan;
-pub(crate) use self::with::Cte;
+pub(crate) use self::with::{Cte, Ctes};
 use crate::binder::{Binder, Role};
 use crate::expr::Operand;
 use crate::scope::Column;
@@ -120,7 +120,11 @@ impl Binder<'_> {
         for Target { name, value, .. } in query.targets {
             let ty = value.ty();
             let var = match value {
-                Expr::Var(var, _) if self.info(var).level > self.level_number() && taken.insert(var) => var,
+                Expr::Var(var, _)
+                    if self.variables.info(var).level > self.scopes.current_number() && taken.insert(var) =>
+                {
+                    var
+                }
                 _ => {
                     let var = self.var_for(name.clone(), Role::Column, &value)?;
                     computed.push((var, value));
@@ -131,7 +135,7 @@ impl Binder<'_> {
             taken.insert(var);
         }
         for var in taken {
-            let info = self.info_mut(var);
+            let info = self.variables.info_mut(var);
             (info.level, info.role) = (level, Role::Column);
         }
         Ok((compute(query.relation, computed), columns))

@@ -92,7 +92,7 @@ impl Binder<'_> {
         list: &mut SelectList,
         clause: Clause,
     ) -> Result<usize> {
-        self.level.clause = clause;
+        self.scopes.current_mut().clause = clause;
         let location = tree::location(node);
         let position = match self.output_position(node, list, clause).map_err(|error| error.at(location))? {
             Some(position) => position,
@@ -133,7 +133,7 @@ impl Binder<'_> {
             }
             Some(NodeEnum::ColumnRef(reference)) if reference.fields.len() == 1 => {
                 let Some(name) = reference.fields.first().and_then(string) else { return Ok(None) };
-                if clause == Clause::GroupBy && self.level.column(name)?.is_some() {
+                if clause == Clause::GroupBy && self.scopes.current().column(name)?.is_some() {
                     return Ok(None);
                 }
                 let mut matches =
@@ -198,10 +198,10 @@ impl Binder<'_> {
         let mut sorts_by_set = false;
         for (position, _) in order {
             walk::vars(&list.targets[*position].value, &mut |var| {
-                sorts_by_set |= self.info(var).role == Role::Set
+                sorts_by_set |= self.variables.info(var).role == Role::Set
             });
         }
-        if !self.level.sets.is_empty() && !order.is_empty() && !sorts_by_set {
+        if !self.scopes.current().sets.is_empty() && !order.is_empty() && !sorts_by_set {
             return Err(Error::unsupported("DISTINCT ON with a set-returning function in the select list"));
         }
         Ok(Distinct::On(keys.into_iter().collect()))
@@ -209,8 +209,8 @@ impl Binder<'_> {
 
     fn row_count(&mut self, node: Option<&Node>, clause: Clause) -> Result<Option<Expr>> {
         let Some(node) = node else { return Ok(None) };
-        self.level.clause = clause;
-        let mark = self.uses.len();
+        self.scopes.current_mut().clause = clause;
+        let mark = self.variables.mark();
         let operand = self.operand(node)?;
         let count = self.argument_of(clause.name(), operand, Type::INT8)?;
         if let Some(location) = self.find_use(mark, Role::Column) {

@@ -42,7 +42,7 @@ impl Binder<'_> {
         let Some(mut json) = self.coerce(operand, ty, Coercion::Implicit)? else {
             fail!(location, UNDEFINED_FUNCTION, "function {name}({given}) does not exist")
         };
-        if !self.level.sets.is_empty() {
+        if !self.scopes.current().sets.is_empty() {
             bail!(FEATURE_NOT_SUPPORTED, "set-returning functions must appear at top level of FROM");
         }
         if let Some(elements) = elements {
@@ -52,7 +52,7 @@ impl Binder<'_> {
         let (columns, fields) = self.defined_columns(node, &Expr::Var(object, ty))?.into_iter().unzip();
         let objects = Relation::Functions { calls: vec![(json, vec![object])], ordinality: None };
         let item = Item::new(Some(name), columns).with_alias(node.alias.as_ref())?;
-        self.level.locks.forbid_name(item.name.as_deref(), "a function")?;
+        self.scopes.current().locks.forbid_name(item.name.as_deref(), "a function")?;
         Ok((compute(objects, fields), item))
     }
 

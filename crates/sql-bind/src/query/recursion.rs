@@ -8,7 +8,7 @@ use pg_query::protobuf::{CommonTableExpr, SelectStmt, SetOperation};
 use sql_ir::{CteId, Expr, JoinKind, Relation};
 use sql_types::{Error, Result, Type, bail};
 
-use super::{Cte, Query, Target, Usage};
+use super::{Query, Target, Usage};
 use crate::binder::{Binder, Role};
 use crate::tree::{required, strings};
 
@@ -38,13 +38,12 @@ impl Binder<'_> {
             row.push(Target { name, value: Expr::Var(var, ty), location: *location });
         }
         let types = Vec::from_iter(row.iter().map(|target| target.value.ty()));
-        let id = CteId(self.ctes.len());
-        self.ctes.push(Cte::row(row));
+        let id = self.ctes.add_row(row);
         // A name of the inner `WITH` hides this one.
-        self.level.ctes.insert(0, (name.clone(), Some(id.0)));
+        self.scopes.current_mut().ctes.insert(0, (name.clone(), Some(id.0)));
         let step = self.query(required(union.rarg.as_deref())?, usage)?;
 
-        match self.ctes[id.0].references {
+        match self.ctes.references(id) {
             0 => return self.combine_queries(union, first, step),
             1 if query.search_clause.is_some() || query.cycle_clause.is_some() => {
                 return Err(Error::unsupported("SEARCH or CYCLE"));

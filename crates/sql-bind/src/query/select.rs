@@ -28,7 +28,7 @@ impl SelectList {
 impl Binder<'_> {
     pub(super) fn select(&mut self, select: &SelectStmt, usage: Usage) -> Result<Query> {
         let from = self.bind_from(&select.from_clause, None)?.unwrap_or_else(one_row);
-        let mark = self.uses.len();
+        let mark = self.variables.mark();
         self.name_windows(&select.window_clause)?;
         let mut list = SelectList::new(self.target_list(&select.target_list, Clause::Select)?);
         let mut relation =
@@ -41,18 +41,19 @@ impl Binder<'_> {
             list.targets.iter_mut().try_for_each(|target| self.settle_target(target))?;
         }
         self.check_locks(select)?;
-        if !select.group_clause.is_empty() || having.is_some() || !self.level.aggregates.is_empty() {
+        if !select.group_clause.is_empty() || having.is_some() || !self.scopes.current().aggregates.is_empty()
+        {
             relation = self.group(relation, &keys, &mut list.targets, having.as_mut(), mark)?;
             relation = filter(relation, having);
         }
-        relation = mem::take(&mut self.level.windows).rank(relation);
-        relation = join_sets(relation, mem::take(&mut self.level.sets));
+        relation = mem::take(&mut self.scopes.current_mut().windows).rank(relation);
+        relation = join_sets(relation, mem::take(&mut self.scopes.current_mut().sets));
         self.end_query(relation, list, ending)
     }
 
     /// Binds the list after `SELECT` or `RETURNING`.
     pub(crate) fn target_list(&mut self, nodes: &[Node], clause: Clause) -> Result<Vec<Target>> {
-        self.level.clause = clause;
+        self.scopes.current_mut().clause = clause;
         let mut targets = Vec::with_capacity(nodes.len());
         for node in nodes {
             let target = contents!(node, ResTarget)?;
@@ -71,7 +72,7 @@ impl Binder<'_> {
 
     /// Binds `WHERE` or `HAVING`.
     pub(crate) fn clause_condition(&mut self, node: Option<&Node>, clause: Clause) -> Result<Option<Expr>> {
-        self.level.clause = clause;
+        self.scopes.current_mut().clause = clause;
         node.map(|node| self.condition(node, clause.name())).transpose()
     }
 

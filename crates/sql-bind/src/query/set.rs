@@ -58,7 +58,7 @@ impl Binder<'_> {
         if !select.locking_clause.is_empty() {
             self.forbid_locks("VALUES")?;
         }
-        self.level.clause = Clause::Values;
+        self.scopes.current_mut().clause = Clause::Values;
         let mut by_column: Vec<Vec<Operand>> = Vec::new();
         for (number, node) in select.values_lists.iter().enumerate() {
             let items = &contents!(node, List)?.items;
@@ -96,7 +96,7 @@ impl Binder<'_> {
         let (values, ty) = self.unify(construct, operands)?;
         let var = self.new_var(name.clone(), Role::Column)?;
         if ty == Type::RECORD {
-            self.info_mut(var).fields = self.common_fields(&values);
+            self.variables.info_mut(var).fields = self.common_fields(&values);
         }
         Ok((var, ty, values))
     }
@@ -110,11 +110,11 @@ impl Binder<'_> {
         let is_values = matches!(relation, Relation::Values { .. });
         let columns =
             targets.iter().map(|it| Column { name: it.name.clone(), value: it.value.clone() }).collect();
-        self.level.items.push(Item::new(is_values.then_some("*VALUES*"), columns));
+        self.scopes.current_mut().items.push(Item::new(is_values.then_some("*VALUES*"), columns));
         let mut list = SelectList::new(targets);
         let order = self.order_by(&select.sort_clause, &mut list)?;
         if let Some(extra) = list.targets.get(list.width) {
-            let level = &self.level;
+            let level = self.scopes.current();
             if !is_values {
                 fail!(
                     extra.location,
@@ -130,7 +130,7 @@ impl Binder<'_> {
             }
         }
         if !is_values {
-            self.level.items.clear();
+            self.scopes.current_mut().items.clear();
         }
         let ending = self.ending(select, order, &mut list)?;
         self.end_query(relation, list, ending)

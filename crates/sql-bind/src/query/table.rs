@@ -27,7 +27,7 @@ impl Binder<'_> {
         if node.schemaname.is_empty()
             && let Some((relation, item)) = self.cte_reference(&node.relname)?
         {
-            self.level.locks.forbid_name(visible_name, "a WITH query")?;
+            self.scopes.current().locks.forbid_name(visible_name, "a WITH query")?;
             return Ok((relation, item.with_alias(alias)?));
         }
         let name = relation_name(node, self.environment)?;
@@ -58,7 +58,7 @@ impl Binder<'_> {
                 self.require(id, Privileges::UPDATE);
             }
             // A view has looked its names up when it was created.
-            if let (None, Some(schema)) = (&self.view, item.schema) {
+            if let (None, Some(schema)) = (self.views.current(), item.schema) {
                 self.require(schema, Privileges::USAGE);
             }
             self.track_source(name, id, &mut item);
@@ -73,7 +73,7 @@ impl Binder<'_> {
         let in_schema =
             |schema: &str| find(&Name { schema: Some(schema.to_owned()), name: name.name.clone() });
         let found =
-            match self.view.as_ref().map(|view| view.sources.iter().find(|source| source.name == *name)) {
+            match self.views.current().map(|view| view.sources.iter().find(|source| source.name == *name)) {
                 Some(Some(source)) => match self.catalog().object(source.id) {
                     Some(Object::Table(_)) => Some(Found::User(Kind::Table, source.id)),
                     Some(Object::View(view)) => Some(Found::User(view.kind(), source.id)),
@@ -101,7 +101,7 @@ impl Binder<'_> {
         let (mut row, columns) =
             self.new_columns(table.columns.iter().map(|it| (it.name.as_str(), it.ty)))?;
         for (var, column) in row.iter().zip(&table.columns) {
-            self.info_mut(*var).origin = Some((table.id, column.id));
+            self.variables.info_mut(*var).origin = Some((table.id, column.id));
         }
         if table.has_row_id() {
             row.push(self.new_var("rowid", Role::Column)?);
@@ -119,7 +119,7 @@ impl Binder<'_> {
     fn system_item(&mut self, table: &'static SystemTable) -> Result<(Relation, Item)> {
         let (vars, columns) = self.new_columns(table.columns.iter().copied())?;
         for (var, id) in vars.iter().zip(1..) {
-            self.info_mut(*var).origin = Some((table.id, id));
+            self.variables.info_mut(*var).origin = Some((table.id, id));
         }
         // The catalogs that begin with an oid have it as their primary key.
         let has_key = matches!(table.columns.first(), Some(("oid", _)));
@@ -136,22 +136,10 @@ impl Binder<'_> {
 
     pub(crate) fn view_query(&mut self, view: &Arc<View>, is_locked: bool) -> Result<Query> {
         self.expand(VIEW_COST + view.query.len() / BYTES_PER_NODE)?;
-        if self.open_views.contains(&view.id) {
-            bail!(
-                INVALID_OBJECT_DEFINITION,
-                "infinite recursion detected in rules for relation \"{}\"",
-                view.name
-            );
-        }
-        self.open_views.push(view.id);
-        let around = self.view.replace(view.clone());
-        let query = self.in_isolation(|binder| {
+        self.in_view(view, |binder| {
             let parsed = parse(&view.query)?;
             binder.subselect(&required(parsed.first())?.node, Usage { is_locked, keeps_unknown: false })
-        });
-        self.view = around;
-        self.open_views.pop();
-        query
+        })
     }
 
     fn view_item(&mut self, view: &Arc<View>, is_locked: bool) -> Result<(Relation, Item)> {
@@ -161,11 +149,11 @@ impl Binder<'_> {
             let stored = stored.ok_or_else(|| Error::internal("a table has lost a view"))?;
             self.split_view(view, &mut query, stored.storage)?;
         }
-        let (relation, mut columns) = self.materialize(query, self.level_number())?;
+        let (relation, mut columns) = self.materialize(query, self.scopes.current_number())?;
         for ((column, declared), id) in columns.iter_mut().zip(&view.columns).zip(1..) {
             column.name = declared.name.as_str().into();
             if let Expr::Var(var, _) = column.value {
-                self.info_mut(var).origin = Some((view.id, id));
+                self.variables.info_mut(var).origin = Some((view.id, id));
             }
         }
         Ok((relation, Item { schema: Some(view.schema), ..Item::new(Some(&view.name), columns) }))
@@ -173,9 +161,9 @@ impl Binder<'_> {
 
     /// Records the columns of a relation for a new view, or gives an existing view those that it recorded.
     fn track_source(&mut self, name: Name, id: Oid, item: &mut Item) {
-        if let Some(view) = &self.view {
+        if let Some(view) = self.views.current() {
             let Some(source) = view.sources.iter().find(|source| source.name == name) else { return };
-            let id_of = |column: &Column| self.origin(&column.value).map(|(_, id)| id);
+            let id_of = |column: &Column| self.variables.origin(&column.value).map(|(_, id)| id);
             let column = |(id, name): &(ColumnId, String)| {
                 // One that has been dropped is not used, but keeps its place for a list of aliases.
                 let position = item.columns.binary_search_by_key(&Some(*id), id_of);
@@ -185,31 +173,21 @@ impl Binder<'_> {
             };
             item.columns = source.columns.iter().map(column).collect();
             item.name = Some(name.name.into());
-        } else if self.new_view.is_some() {
-            let columns =
-                item.columns.iter().filter_map(|it| Some((self.origin(&it.value)?.1, it.name.to_string())));
+        } else if self.views.is_creating() {
+            let columns = item
+                .columns
+                .iter()
+                .filter_map(|it| Some((self.variables.origin(&it.value)?.1, it.name.to_string())));
             let columns = columns.collect();
-            let source = self.note_source(name, |name| ViewSource { name, id, columns, used: Vec::new() });
+            let source =
+                self.views.note_source(name, |name| ViewSource { name, id, columns, used: Vec::new() });
             for column in &item.columns {
                 if let Expr::Var(var, _) = column.value {
-                    let info = self.info_mut(var);
+                    let info = self.variables.info_mut(var);
                     info.source = source.zip(info.origin.map(|(_, column)| column));
                 }
             }
         }
-    }
-
-    /// Returns the position of a name among the sources of a new view, and adds it if it is not there.
-    pub(crate) fn note_source(
-        &mut self,
-        name: Name,
-        source: impl FnOnce(Name) -> ViewSource,
-    ) -> Option<usize> {
-        let sources = &mut self.dependencies()?.sources;
-        sources.iter().position(|source| source.name == name).or_else(|| {
-            sources.push(source(name));
-            Some(sources.len() - 1)
-        })
     }
 }
 

@@ -63,7 +63,7 @@ impl Binder<'_> {
 
     /// Binds the list after `SET`. The first item is the row that it changes.
     pub(super) fn assignments(&mut self, table: &Table, nodes: &[Node]) -> Result<Vec<(ColumnId, Expr)>> {
-        self.level.clause = Clause::Update;
+        self.scopes.current_mut().clause = Clause::Update;
         let targets: Vec<_> = nodes.iter().map(|node| contents!(node, ResTarget)).collect::<Result<_>>()?;
         let mut sources = Vec::with_capacity(targets.len());
         for target in &targets {
@@ -95,7 +95,9 @@ impl Binder<'_> {
             }
             let value = match source {
                 _ if !target.indirection.is_empty() => {
-                    let old = &required(required(self.level.items.first())?.columns.get(position))?.value;
+                    let old =
+                        &required(required(self.scopes.current().items.first())?.columns.get(position))?
+                            .value;
                     let (array, elements) = earlier.unwrap_or_else(|| (old.clone(), 0));
                     let value =
                         self.nested(2 * elements, |binder| binder.set_element(array, column, target, source));
@@ -123,13 +125,13 @@ impl Binder<'_> {
                 .filter(|it| it.len() == width)
                 .ok_or_else(|| mismatch(row.location)),
             Some(NodeEnum::SubLink(link)) if link.sub_link_type() == SubLinkType::ExprSublink => {
-                let volatile_calls = self.volatile_calls;
+                let volatile_calls = self.footprint.volatile_calls();
                 let (id, columns) = self.subquery(link)?;
                 if columns.len() != width {
                     return Err(mismatch(link.location));
                 }
                 // Each column runs the subquery for itself.
-                if width > 1 && self.volatile_calls > volatile_calls {
+                if width > 1 && self.footprint.volatile_calls() > volatile_calls {
                     return Err(Error::unsupported("setting several columns from a volatile subquery"));
                 }
                 let column = columns.into_iter().zip(1..).filter(|(_, number)| *number == part.colno);

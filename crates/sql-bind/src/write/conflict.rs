@@ -10,10 +10,9 @@ use sql_ir::{ConflictAction, OnConflict};
 use sql_types::{Error, Oid, Result, bail};
 
 use super::Destination;
-use crate::binder::Binder;
+use crate::binder::{Binder, Change};
 use crate::expr::Clause;
 use crate::scope::Item;
-use crate::stored::Change;
 
 fn unique_indexes(table: &Table) -> impl Iterator<Item = &Index> {
     table.all_indexes().filter(|index| index.is_unique() && index.kind != IndexKind::RowId)
@@ -40,7 +39,7 @@ impl Binder<'_> {
         let table = destination.table;
         let updates = clause.action() == OnConflictAction::OnconflictUpdate;
         let (existing, item) = self.destination_row(destination)?;
-        self.level.items.push(item);
+        self.scopes.current_mut().items.push(item);
         if clause.infer.is_some() {
             self.require(table.id, Privileges::SELECT);
         }
@@ -61,12 +60,12 @@ impl Binder<'_> {
             self.note_change(table.id, Change::Update);
             let (excluded, columns) =
                 self.new_columns(table.columns.iter().map(|it| (it.name.as_str(), it.ty)))?;
-            self.level.items.push(Item::new(Some("excluded"), columns));
+            self.scopes.current_mut().items.push(Item::new(Some("excluded"), columns));
             let assignments = self.assignments(table, &clause.target_list)?;
             let condition = self.clause_condition(clause.where_clause.as_deref(), Clause::Where)?;
             update = Some(ConflictAction { existing, excluded, assignments, condition });
         }
-        self.level.items.clear();
+        self.scopes.current_mut().items.clear();
         let Some(indexes) = indexes else {
             bail!(
                 INVALID_COLUMN_REFERENCE,
@@ -78,7 +77,7 @@ impl Binder<'_> {
 
     /// Returns the unique indexes that have just these columns, in any order.
     fn infer_indexes(&mut self, table: &Table, target: &InferClause) -> Result<Vec<Oid>> {
-        self.level.clause = Clause::ConflictTarget;
+        self.scopes.current_mut().clause = Clause::ConflictTarget;
         let columns =
             target.index_elems.iter().map(|node| self.key_column(table, contents!(node, IndexElem)?));
         let columns: BTreeSet<_> =
@@ -103,7 +102,9 @@ impl Binder<'_> {
             return Err(Error::unsupported("a collation or an operator class in ON CONFLICT"));
         }
         match (key.expr.as_deref(), table.column_named(&key.name)) {
-            (Some(node), _) => self.expr(node).map(|value| self.origin(&value).map(|(_, column)| column)),
+            (Some(node), _) => {
+                self.expr(node).map(|value| self.variables.origin(&value).map(|(_, column)| column))
+            }
             (None, Some(column)) => Ok(Some(column.id)),
             (None, None) => bail!(UNDEFINED_COLUMN, "column \"{}\" does not exist", key.name),
         }

@@ -10,11 +10,11 @@ use sql_types::{Error, Result, error};
 use super::BoundWrite;
 use super::assign::{Source, is_always_generated, position_of};
 use super::returning::Versions;
-use crate::binder::{Binder, Role};
+use crate::binder::{Binder, Change, Role};
 use crate::expr::{Clause, join_sets};
 use crate::long_insert::each_row;
 use crate::query::{Usage, one_row};
-use crate::stored::{BYTES_PER_NODE, Change};
+use crate::stored::BYTES_PER_NODE;
 use crate::tree::{self, required};
 
 /// What an `INSERT` says about the columns of its table.
@@ -110,17 +110,17 @@ impl Binder<'_> {
                 Ok((query.relation, self.insert_row(sources, layout)?))
             }
             [row] => {
-                self.level.clause = Clause::SingleRow;
+                self.scopes.current_mut().clause = Clause::SingleRow;
                 let sources = self.sources(&contents!(row, List)?.items)?;
                 let values = self.insert_row(sources, layout)?;
-                Ok((join_sets(one_row(), mem::take(&mut self.level.sets)), values))
+                Ok((join_sets(one_row(), mem::take(&mut self.scopes.current_mut().sets)), values))
             }
             rows => self.insert_rows(rows, layout),
         }
     }
 
     fn insert_rows(&mut self, nodes: &[Node], layout: &mut Layout<'_>) -> Result<(Relation, Vec<Expr>)> {
-        self.level.clause = Clause::Values;
+        self.scopes.current_mut().clause = Clause::Values;
         let mut rows: Vec<Vec<Expr>> = Vec::with_capacity(nodes.len());
         let mut bind = |node: &Node| {
             let items = &contents!(node, List)?.items;

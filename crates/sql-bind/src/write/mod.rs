@@ -14,12 +14,11 @@ use sql_system::Found;
 use sql_types::{Error, Oid, Result};
 
 use self::returning::Versions;
-use crate::binder::Binder;
+use crate::binder::{Binder, Change};
 use crate::expr::Clause;
 use crate::names::relation_name;
 use crate::query::{Target, filter, one_row, scan};
 use crate::scope::{Access, Item};
-use crate::stored::Change;
 use crate::tree::required;
 
 /// A write, and the list after its `RETURNING`.
@@ -90,7 +89,7 @@ impl<'a> Binder<'a> {
     }
 
     fn note_change(&mut self, table: Oid, change: Change) {
-        self.changes.push((table, change));
+        self.footprint.add_change(table, change);
         let privilege = match change {
             Change::Insert => Privileges::INSERT,
             Change::Update => Privileges::UPDATE,
@@ -102,7 +101,7 @@ impl<'a> Binder<'a> {
     /// Returns new variables for a whole row, and the item that shows them under the name or alias of the table.
     fn destination_row(&mut self, destination: Destination<'_>) -> Result<(Vec<Var>, Item)> {
         let (row, item) = self.table_row(destination.table)?;
-        row.iter().for_each(|var| self.info_mut(*var).destination = Some(destination.table.id));
+        row.iter().for_each(|var| self.variables.info_mut(*var).destination = Some(destination.table.id));
         Ok((row, Item { witness: None, ..item }.with_alias(destination.name.alias.as_ref())?))
     }
 
@@ -120,7 +119,7 @@ impl<'a> Binder<'a> {
             false,
         )?;
         let joined = self.bind_from(others, Some(table))?.unwrap_or_else(one_row);
-        self.level.items.iter_mut().for_each(|item| item.access = Access::Allowed);
+        self.scopes.current_mut().items.iter_mut().for_each(|item| item.access = Access::Allowed);
         Ok((filter(joined, self.clause_condition(condition, Clause::Where)?), old))
     }
 }

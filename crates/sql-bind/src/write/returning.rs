@@ -31,7 +31,7 @@ impl Binder<'_> {
     ) -> Result<(Vec<Var>, Option<Vec<Target>>)> {
         let (result, written) = self.destination_row(destination)?;
         let Some(clause) = clause else { return Ok((result, None)) };
-        let visible = self.level.items.clone();
+        let visible = self.scopes.current().items.clone();
         let (old, new) = match versions {
             Versions::Old => (written.clone(), absent(&written)),
             Versions::New => (absent(&written), written.clone()),
@@ -41,14 +41,14 @@ impl Binder<'_> {
                 (Item { access, ..written.clone() }, written.clone())
             }
         };
-        self.level.items.splice(..visible.len().min(1), [written]);
+        self.scopes.current_mut().items.splice(..visible.len().min(1), [written]);
         self.show_versions(clause, old, new)?;
         let mut targets = self.target_list(&clause.exprs, Clause::Returning)?;
         if targets.is_empty() {
             fail!(-1, SYNTAX_ERROR, "RETURNING must have at least one column");
         }
         targets.iter_mut().try_for_each(|target| self.settle_target(target))?;
-        self.level.items = visible;
+        self.scopes.current_mut().items = visible;
         Ok((result, Some(targets)))
     }
 
@@ -81,9 +81,9 @@ impl Binder<'_> {
 
     /// Returns whether the name was free.
     fn show_version(&mut self, name: &str, item: Item) -> bool {
-        let is_free = !self.level.items.iter().any(|item| item.name.as_deref() == Some(name));
+        let is_free = !self.scopes.current().items.iter().any(|item| item.name.as_deref() == Some(name));
         if is_free {
-            self.level.items.push(Item {
+            self.scopes.current_mut().items.push(Item {
                 name: Some(name.into()),
                 schema: None,
                 is_qualified_only: true,
