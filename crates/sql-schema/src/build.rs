@@ -1,7 +1,6 @@
 //! Where a statement meets its [`Job`](crate::Job): it asks for a build, and later takes that in place of doing the work.
 
 use std::collections::BTreeMap;
-use std::mem::replace;
 use std::sync::Arc;
 
 use pg_query::NodeEnum as N;
@@ -10,10 +9,10 @@ use sql_catalog::{Build, Index, IndexKind, Shadow, Table, Target, keys};
 use sql_txn::{Mark, Span};
 use sql_types::{Error, Oid, Result, Value};
 
-use crate::Request;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::column::column;
 use crate::rows::{PAGE, Scan, duplicate};
+use crate::{Request, constraint, foreign_key, rows};
 
 /// Whether a statement may leave its work on the existing rows to a build.
 pub(crate) enum Online {
@@ -45,92 +44,95 @@ impl Request<'_> {
     }
 }
 
-impl Change<'_> {
-    /// Takes the build that has filled or validated a target, and returns its id. With `None`, the caller has to do that
-    /// work. If a build is needed first, this stops the statement.
-    pub async fn take_build(&mut self, table: &Table, target: Target) -> Result<Option<Oid>> {
-        match replace(&mut self.online, Online::Never) {
-            Online::IfLarge if !self.is_small(table).await? => {}
-            Online::Always { filled } => {
-                if table
-                    .builds
-                    .iter()
-                    .any(|build| Some(build.id()) == filled && build.target.is_like(&target))
-                {
-                    self.draft.edit_table(table.id, |table| {
-                        table.builds.retain(|build| Some(build.id()) != filled)
-                    })?;
-                    return Ok(filled);
-                }
+/// Takes the build that has filled or validated a target, and returns its id. With `None`, the caller has to do that
+/// work. If a build is needed first, this stops the statement.
+pub(crate) async fn take_build(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    target: Target,
+) -> Result<Option<Oid>> {
+    match change.take_online() {
+        Online::IfLarge if !is_small(change, table).await? => {}
+        Online::Always { filled } => {
+            if table.builds.iter().any(|build| Some(build.id()) == filled && build.target.is_like(&target)) {
+                change
+                    .draft_mut()
+                    .edit_table(table.id, |table| table.builds.retain(|build| Some(build.id()) != filled))?;
+                return Ok(filled);
             }
-            _ => return Ok(None),
         }
-        self.online = Online::Wanted(table.id, Box::new(target));
-        Err(Error::internal("a statement has outrun its build"))
+        _ => return Ok(None),
     }
+    change.set_online(Online::Wanted(table.id, Box::new(target)));
+    Err(Error::internal("a statement has outrun its build"))
+}
 
-    /// Returns whether the rows of a table fit well into one commit.
-    async fn is_small(&mut self, table: &Table) -> Result<bool> {
-        let limits = self.transaction.database().limits();
-        let (most, mut rows, mut bytes) = (PAGE.min(limits.operations / 4), 0, 0);
-        let mut rest = Some(Span::prefix(keys::index_prefix(table, &table.primary)));
-        while let Some(span) = rest {
-            let page = self.transaction.peek(span, false, most + 1, None).await?;
-            rows += page.rows.len();
-            bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
-            if rows > most || bytes > limits.request_bytes / 4 {
-                return Ok(false);
-            }
-            rest = page.rest;
+/// Returns whether the rows of a table fit well into one commit.
+async fn is_small(change: &mut SchemaChange<'_>, table: &Table) -> Result<bool> {
+    let limits = change.transaction().database().limits();
+    let (most, mut rows, mut bytes) = (PAGE.min(limits.operations / 4), 0, 0);
+    let mut rest = Some(Span::prefix(keys::index_prefix(table, &table.primary)));
+    while let Some(span) = rest {
+        let page = change.transaction().peek(span, false, most + 1, None).await?;
+        rows += page.rows.len();
+        bytes += page.rows.iter().map(|(_, row)| row.len()).sum::<usize>();
+        if rows > most || bytes > limits.request_bytes / 4 {
+            return Ok(false);
         }
-        Ok(true)
+        rest = page.rest;
     }
+    Ok(true)
+}
 
-    /// Does the work of a build for some rows.
-    pub async fn build_rows(&mut self, table: &Arc<Table>, build: &Build, scan: Scan<'_>) -> Result<()> {
-        match (&build.target, build.shadow(table)) {
-            (Target::Index(index) | Target::PrimaryKey(index), Some(shadow)) => {
-                self.fill_shadow(table, index, &shadow, scan).await
-            }
-            (Target::View(view), _) => {
-                self.fill_view(&sql_bind::view_rules(view, build.id(), &self.scope())?, scan).await
-            }
-            (Target::NotNull(id), _) => self.test_not_null(table, column(table, *id)?, scan).await,
-            (Target::Check(check), _) => self.test_check(table, check, scan).await,
-            (Target::ForeignKey(key, _), _) => self.test_foreign_key(table, key, scan).await,
-            _ => Err(Error::internal("the build of an index has no shadow")),
+/// Does the work of a build for some rows.
+pub(crate) async fn build_rows(
+    change: &mut SchemaChange<'_>,
+    table: &Arc<Table>,
+    build: &Build,
+    scan: Scan<'_>,
+) -> Result<()> {
+    match (&build.target, build.shadow(table)) {
+        (Target::Index(index) | Target::PrimaryKey(index), Some(shadow)) => {
+            fill_shadow(change, table, index, &shadow, scan).await
         }
+        (Target::View(view), _) => {
+            rows::fill_view(change, &sql_bind::view_rules(view, build.id(), &change.scope())?, scan).await
+        }
+        (Target::NotNull(id), _) => constraint::test_not_null(change, table, column(table, *id)?, scan).await,
+        (Target::Check(check), _) => constraint::test_check(change, table, check, scan).await,
+        (Target::ForeignKey(key, _), _) => foreign_key::test_foreign_key(change, table, key, scan).await,
+        _ => Err(Error::internal("the build of an index has no shadow")),
     }
+}
 
-    async fn fill_shadow(
-        &mut self,
-        table: &Table,
-        index: &Index,
-        shadow: &Shadow,
-        mut scan: Scan<'_>,
-    ) -> Result<()> {
-        let (scope, mut unique) = (self.scope(), BTreeMap::new());
-        while let Some(row) = scan.next(self.transaction).await? {
-            for part in index.columns.iter().filter(|_| index.kind == IndexKind::PrimaryKey) {
-                if table.position(part.column).and_then(|at| row.get(at)).is_some_and(Value::is_null) {
-                    return Err(self.null_violation(table, column(table, part.column)?)?);
-                }
+async fn fill_shadow(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    index: &Index,
+    shadow: &Shadow,
+    mut scan: Scan<'_>,
+) -> Result<()> {
+    let (scope, mut unique) = (change.scope(), BTreeMap::new());
+    while let Some(row) = scan.next(change.transaction()).await? {
+        for part in index.columns.iter().filter(|_| index.kind == IndexKind::PrimaryKey) {
+            if table.position(part.column).and_then(|at| row.get(at)).is_some_and(Value::is_null) {
+                return Err(constraint::null_violation(change, table, column(table, part.column)?)?);
             }
-            let mut entries = shadow.entries(&row).into_iter().peekable();
-            if let Some((key, value)) = entries.next_if(|(_, value)| !value.is_empty())
-                && let Some((_, row)) = unique.insert(key, (value, row))
-            {
-                return Err(duplicate(table, index, &row, &scope)?);
-            }
-            entries.try_for_each(|(key, value)| self.transaction.put(key, value))?;
         }
-        let found = self.transaction.get_many(unique.keys().cloned().collect(), Mark::LATEST).await?;
-        for ((key, (value, row)), found) in unique.into_iter().zip(found) {
-            if found.is_some_and(|other| other != value) {
-                return Err(duplicate(table, index, &row, &scope)?);
-            }
-            self.transaction.put(key, value)?;
+        let mut entries = shadow.entries(&row).into_iter().peekable();
+        if let Some((key, value)) = entries.next_if(|(_, value)| !value.is_empty())
+            && let Some((_, row)) = unique.insert(key, (value, row))
+        {
+            return Err(duplicate(table, index, &row, &scope)?);
         }
-        Ok(())
+        entries.try_for_each(|(key, value)| change.transaction().put(key, value))?;
     }
+    let found = change.transaction().get_many(unique.keys().cloned().collect(), Mark::LATEST).await?;
+    for ((key, (value, row)), found) in unique.into_iter().zip(found) {
+        if found.is_some_and(|other| other != value) {
+            return Err(duplicate(table, index, &row, &scope)?);
+        }
+        change.transaction().put(key, value)?;
+    }
+    Ok(())
 }

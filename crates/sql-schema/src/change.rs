@@ -15,25 +15,22 @@ use crate::build::Online;
 use crate::draft::Draft;
 use crate::scope::Scope;
 
-/// A running schema change. Each kind of statement adds its methods.
-pub(crate) struct Change<'a> {
-    pub request: Request<'a>,
-    pub transaction: &'a mut Transaction,
-    pub session: &'a dyn Environment,
-    pub budget: &'a Budget,
-    pub sequences: &'a mut dyn Sequences,
-    pub draft: Draft,
-    /// The search path, which gains the temporary schema when that is created.
-    pub path: Arc<SearchPath>,
-    /// The table that the statement is creating, which has no rows to look at.
-    pub new_table: Option<Oid>,
-    /// The columns whose types the statement has changed so far.
-    pub retyped: Vec<ColumnId>,
-    pub online: Online,
+/// What a statement that changes the schema works with. Each kind of statement is a function over this context.
+pub(crate) struct SchemaChange<'a> {
+    request: Request<'a>,
+    transaction: &'a mut Transaction,
+    session: &'a dyn Environment,
+    budget: &'a Budget,
+    sequences: &'a mut dyn Sequences,
+    draft: Draft,
+    path: Arc<SearchPath>,
+    new_table: Option<Oid>,
+    retyped: Vec<ColumnId>,
+    online: Online,
     notices: &'a mut Vec<Notice>,
 }
 
-impl<'a> Change<'a> {
+impl<'a> SchemaChange<'a> {
     pub fn new(request: Request<'a>, runtime: &'a mut Runtime<'_>, notices: &'a mut Vec<Notice>) -> Self {
         Self {
             request,
@@ -48,6 +45,74 @@ impl<'a> Change<'a> {
             online: Online::Never,
             notices,
         }
+    }
+
+    pub fn request(&self) -> Request<'a> {
+        self.request
+    }
+
+    /// Returns the session, with the catalog as it was before the statement.
+    pub fn session(&self) -> &'a dyn Environment {
+        self.session
+    }
+
+    pub fn budget(&self) -> &'a Budget {
+        self.budget
+    }
+
+    pub fn transaction(&mut self) -> &mut Transaction {
+        self.transaction
+    }
+
+    /// Returns the catalog as the statement has changed it so far.
+    pub fn draft(&self) -> &Draft {
+        &self.draft
+    }
+
+    pub fn draft_mut(&mut self) -> &mut Draft {
+        &mut self.draft
+    }
+
+    /// Hands the edits of the draft to the transaction.
+    pub fn flush(&mut self) -> Result<()> {
+        self.draft.flush(self.transaction)
+    }
+
+    pub fn search_path(&self) -> &SearchPath {
+        &self.path
+    }
+
+    /// Adds the temporary schema, which the statement has just created, to the search path.
+    pub fn set_temporary_schema(&mut self, id: Oid) {
+        Arc::make_mut(&mut self.path).temporary = Some(id);
+    }
+
+    /// Returns the table that the statement is creating, which has no rows to look at.
+    pub fn new_table(&self) -> Option<Oid> {
+        self.new_table
+    }
+
+    pub fn set_new_table(&mut self, id: Oid) {
+        self.new_table = Some(id);
+    }
+
+    /// Returns whether the statement has changed the type of a column.
+    pub fn is_retyped(&self, column: ColumnId) -> bool {
+        self.retyped.contains(&column)
+    }
+
+    pub fn note_retyped(&mut self, column: ColumnId) {
+        self.retyped.push(column);
+    }
+
+    /// Says whether the statement may leave its work on the existing rows to a build.
+    pub fn set_online(&mut self, online: Online) {
+        self.online = online;
+    }
+
+    /// Returns that choice, and rules out further builds. A statement gets at most one.
+    pub fn take_online(&mut self) -> Online {
+        std::mem::replace(&mut self.online, Online::Never)
     }
 
     /// Returns the session with the present draft.
@@ -99,7 +164,14 @@ impl<'a> Change<'a> {
         if !skip {
             return Err(error);
         }
-        let exists = error.message.ends_with("already exists");
+        // PostgreSQL keeps the code if an object exists, but not if it is missing.
+        let exists = matches!(
+            error.state,
+            SqlState::DUPLICATE_COLUMN
+                | SqlState::DUPLICATE_OBJECT
+                | SqlState::DUPLICATE_SCHEMA
+                | SqlState::DUPLICATE_TABLE
+        );
         let state = if exists { error.state } else { SqlState::SUCCESSFUL_COMPLETION };
         self.notices.push(Notice::new(Severity::Notice, state, format!("{}, skipping", error.message)));
         Ok(())

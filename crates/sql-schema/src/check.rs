@@ -10,9 +10,9 @@ use sql_exec::Runtime;
 use sql_txn::{Findings, Mark, Span};
 use sql_types::{Notice, Numeric, Oid, Result, Severity, SqlState, Value, error};
 
-use crate::Request;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::rows::{PAGE, Scan};
+use crate::{Request, lookup, owner};
 
 /// Checks some tables, or all that the role may read. Returns the name of each index and view, and the number of rows that
 /// it covers.
@@ -22,14 +22,14 @@ pub async fn check_tables(
     warnings: &mut Vec<Notice>,
 ) -> Result<Vec<(String, i64)>> {
     let (mut notices, is_all) = (Vec::new(), tables.is_empty());
-    let mut change = Change::new(Request::default(), runtime, &mut notices);
-    let _hold = change.transaction.hold().await?;
+    let change = &mut SchemaChange::new(Request::default(), runtime, &mut notices);
+    let _hold = change.transaction().hold().await?;
     if is_all {
-        let is_readable = |id: &Oid| change.readable(*id).is_ok();
-        tables = change.draft.objects().map(Object::id).filter(is_readable).collect();
+        let is_readable = |id: &Oid| readable(change, *id).is_ok();
+        tables = change.draft().objects().map(Object::id).filter(is_readable).collect();
     }
-    tables.iter().try_for_each(|id| change.readable(*id))?;
-    let Findings { damage, sequences } = change.transaction.audit(&tables, is_all).await?;
+    tables.iter().try_for_each(|id| readable(change, *id))?;
+    let Findings { damage, sequences } = change.transaction().audit(&tables, is_all).await?;
     warnings.extend(sequences.into_iter().map(|message| Notice {
         hint: Some("Move it forward with setval.".to_owned()),
         ..Notice::new(Severity::Warning, SqlState::WARNING, message)
@@ -42,7 +42,7 @@ pub async fn check_tables(
     }
     let mut tallies = Vec::new();
     for id in tables {
-        tallies.extend(change.check_table(&*change.table(id)?).await?);
+        tallies.extend(check_table(change, &*change.table(id)?).await?);
     }
     let wrong = Vec::from_iter(
         tallies.iter().filter(|it| !it.balance.is_zero()).map(|it| format!("\"{}\"", it.name)),
@@ -99,38 +99,36 @@ fn hash(value: impl Hash) -> Numeric {
     hasher.finish().cast_signed().into()
 }
 
-impl Change<'_> {
-    fn readable(&self, id: Oid) -> Result<()> {
-        let table =
-            self.draft.table(id).map_err(|_| error!(WRONG_OBJECT_TYPE, "kv_check takes only tables"))?;
-        self.check_own(table.schema)?;
-        self.require(table.schema, Privileges::USAGE)?;
-        self.require(id, Privileges::SELECT)
-    }
+fn readable(change: &SchemaChange<'_>, id: Oid) -> Result<()> {
+    let table =
+        change.draft().table(id).map_err(|_| error!(WRONG_OBJECT_TYPE, "kv_check takes only tables"))?;
+    lookup::check_own(change, table.schema)?;
+    owner::require(change, table.schema, Privileges::USAGE)?;
+    owner::require(change, id, Privileges::SELECT)
+}
 
-    async fn check_table(&mut self, table: &Table) -> Result<Vec<Tally>> {
-        let (scope, mut scan) = (self.scope(), Scan::new(self, table));
-        let views = sql_bind::views_of(table, &scope)?;
-        let mut tallies = Vec::from_iter(table.indexes.iter().map(|index| Tally::new(&index.name, false)));
-        for (stored, rules) in table.views.iter().zip(&views) {
-            tallies.push(Tally::new(&self.draft.view(stored.view)?.name, rules.is_grouped));
-        }
-        while let Some(row) = scan.next(self.transaction).await?.filter(|_| !tallies.is_empty()) {
-            let entries = table.indexes.iter().map(|index| Ok(Some(keys::entry(table, index, &row))));
-            for (entry, tally) in
-                entries.chain(views.iter().map(|view| view.entry(&row, &scope))).zip(&mut tallies)
-            {
-                entry?.iter().try_for_each(|(key, value)| tally.add(key, value))?;
-            }
-        }
-        for (storage, tally) in table.storages().skip(1).zip(&mut tallies) {
-            let mut rest = Some(Span::prefix(keys::storage_prefix(table.id, storage)));
-            while let Some(span) = rest {
-                let page = self.transaction.scan(span, false, PAGE, Mark::LATEST).await?;
-                page.rows.iter().try_for_each(|(key, value)| tally.subtract(key, value))?;
-                rest = page.rest;
-            }
-        }
-        Ok(tallies)
+async fn check_table(change: &mut SchemaChange<'_>, table: &Table) -> Result<Vec<Tally>> {
+    let (scope, mut scan) = (change.scope(), Scan::new(change, table));
+    let views = sql_bind::views_of(table, &scope)?;
+    let mut tallies = Vec::from_iter(table.indexes.iter().map(|index| Tally::new(&index.name, false)));
+    for (stored, rules) in table.views.iter().zip(&views) {
+        tallies.push(Tally::new(&change.draft().view(stored.view)?.name, rules.is_grouped));
     }
+    while let Some(row) = scan.next(change.transaction()).await?.filter(|_| !tallies.is_empty()) {
+        let entries = table.indexes.iter().map(|index| Ok(Some(keys::entry(table, index, &row))));
+        for (entry, tally) in
+            entries.chain(views.iter().map(|view| view.entry(&row, &scope))).zip(&mut tallies)
+        {
+            entry?.iter().try_for_each(|(key, value)| tally.add(key, value))?;
+        }
+    }
+    for (storage, tally) in table.storages().skip(1).zip(&mut tallies) {
+        let mut rest = Some(Span::prefix(keys::storage_prefix(table.id, storage)));
+        while let Some(span) = rest {
+            let page = change.transaction().scan(span, false, PAGE, Mark::LATEST).await?;
+            page.rows.iter().try_for_each(|(key, value)| tally.subtract(key, value))?;
+            rest = page.rest;
+        }
+    }
+    Ok(tallies)
 }

@@ -5,11 +5,12 @@ use pg_query::protobuf::{ColumnDef, ConstrType as C, Constraint, Node, TypeName}
 use sql_catalog::{Column, ColumnDefault, ColumnId, Identity, Table};
 use sql_types::{Error, Oid, Result, Scalar, Type, bail, error, row};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::expression::is_volatile;
 use crate::syntax::{
     argument, built_in_name, check_collation, definitions, malformed, optional, refuse, required, string_node,
 };
+use crate::{constraint, expression, rows, sequence};
 
 /// What follows the type of a column.
 #[derive(Default)]
@@ -148,135 +149,164 @@ pub(crate) fn column_text(table: &Table, column: &Column) -> String {
     format!("column \"{}\" of relation \"{}\"", column.name, table.name)
 }
 
-impl Change<'_> {
-    /// Adds a column that is NULL in all rows.
-    pub async fn push_column(&mut self, table: Oid, name: &str, ty: Type) -> Result<ColumnId> {
-        let old = self.table(table)?;
-        if self.new_table == Some(table) && old.column_named(name).is_some() {
-            bail!(DUPLICATE_COLUMN, "column \"{name}\" specified more than once");
-        }
-        check_column_name(&old, name)?;
-        check_column_type(name, ty)?;
-        let id = old.next_column;
-        if id > Table::MAX_COLUMNS {
-            bail!(TOO_MANY_COLUMNS, "tables can have at most {} columns", Table::MAX_COLUMNS);
-        }
-        let column = Column::new(id, self.new_ids(1).await?, name.to_owned(), ty);
-        self.draft.edit_table(table, |table| {
-            table.columns.push(column);
-            table.next_column += 1;
-        })?;
-        Ok(id)
+/// Adds a column that is NULL in all rows.
+pub(crate) async fn push_column(
+    change: &mut SchemaChange<'_>,
+    table: Oid,
+    name: &str,
+    ty: Type,
+) -> Result<ColumnId> {
+    let old = change.table(table)?;
+    if change.new_table() == Some(table) && old.column_named(name).is_some() {
+        bail!(DUPLICATE_COLUMN, "column \"{name}\" specified more than once");
     }
+    check_column_name(&old, name)?;
+    check_column_type(name, ty)?;
+    let id = old.next_column;
+    if id > Table::MAX_COLUMNS {
+        bail!(TOO_MANY_COLUMNS, "tables can have at most {} columns", Table::MAX_COLUMNS);
+    }
+    let column = Column::new(id, change.new_ids(1).await?, name.to_owned(), ty);
+    change.draft_mut().edit_table(table, |table| {
+        table.columns.push(column);
+        table.next_column += 1;
+    })?;
+    Ok(id)
+}
 
-    /// Adds a column with its default and `NOT NULL`. Returns its other constraints, which may concern later columns.
-    pub async fn add_column(&mut self, table: Oid, definition: &ColumnDef) -> Result<Vec<Constraint>> {
-        refuse(&[
-            (!definition.compression.is_empty(), "COMPRESSION"),
-            (!definition.storage_name.is_empty(), "STORAGE"),
-            (!definition.fdwoptions.is_empty(), "OPTIONS of a column"),
-        ])?;
-        let type_name = required(&definition.type_name)?;
-        if type_name.setof {
-            bail!(INVALID_TABLE_DEFINITION, "column \"{}\" cannot be declared SETOF", definition.colname);
-        }
-        let serial = serial_type(type_name)?;
-        let ty = serial.map_or_else(|| sql_bind::type_name(type_name, &self.scope()), Ok)?;
-        definition.coll_clause.iter().try_for_each(|clause| check_collation(&clause.collname, ty))?;
-        let mut clauses = Clauses::read(definition, serial.is_some(), &self.draft.table(table)?.name)?;
-        let id = self.push_column(table, &definition.colname, ty).await?;
-        if let Some(identity) = clauses.identity {
-            self.make_identity(table, id, identity).await?;
-        } else if serial.is_some() {
-            let sequence = self.owned_sequence(table, id, &[]).await?;
-            self.draft
-                .edit_column(table, id, |column| column.default = Some(ColumnDefault::Sequence(sequence)))?;
-        } else if clauses.default.is_some() {
-            self.set_default(table, id, clauses.default)?;
-        }
-        let mut has_values = false;
-        if self.new_table != Some(table) {
-            has_values = self.fill_column(table, id).await?;
-        }
-        if let Some(name) = clauses.not_null {
-            self.set_not_null(table, id, name, !has_values).await?;
-        }
-        // A column of NULLs satisfies any foreign key.
-        if column(self.draft.table(table)?, id)?.default.is_none() {
-            let foreign = clauses.constraints.iter_mut().filter(|it| it.contype() == C::ConstrForeign);
-            foreign.for_each(|constraint| constraint.skip_validation = true);
-        }
-        Ok(clauses.constraints)
+/// Adds a column with its default and `NOT NULL`. Returns its other constraints, which may concern later columns.
+pub(crate) async fn add_column(
+    change: &mut SchemaChange<'_>,
+    table: Oid,
+    definition: &ColumnDef,
+) -> Result<Vec<Constraint>> {
+    refuse(&[
+        (!definition.compression.is_empty(), "COMPRESSION"),
+        (!definition.storage_name.is_empty(), "STORAGE"),
+        (!definition.fdwoptions.is_empty(), "OPTIONS of a column"),
+    ])?;
+    let type_name = required(&definition.type_name)?;
+    if type_name.setof {
+        bail!(INVALID_TABLE_DEFINITION, "column \"{}\" cannot be declared SETOF", definition.colname);
     }
+    let serial = serial_type(type_name)?;
+    let ty = serial.map_or_else(|| sql_bind::type_name(type_name, &change.scope()), Ok)?;
+    definition.coll_clause.iter().try_for_each(|clause| check_collation(&clause.collname, ty))?;
+    let mut clauses = Clauses::read(definition, serial.is_some(), &change.draft().table(table)?.name)?;
+    let id = push_column(change, table, &definition.colname, ty).await?;
+    if let Some(identity) = clauses.identity {
+        make_identity(change, table, id, identity).await?;
+    } else if serial.is_some() {
+        let sequence = sequence::owned_sequence(change, table, id, &[]).await?;
+        change
+            .draft_mut()
+            .edit_column(table, id, |column| column.default = Some(ColumnDefault::Sequence(sequence)))?;
+    } else if clauses.default.is_some() {
+        set_default(change, table, id, clauses.default)?;
+    }
+    let mut has_values = false;
+    if change.new_table() != Some(table) {
+        has_values = fill_column(change, table, id).await?;
+    }
+    if let Some(name) = clauses.not_null {
+        constraint::set_not_null(change, table, id, name, !has_values).await?;
+    }
+    // A column of NULLs satisfies any foreign key.
+    if column(change.draft().table(table)?, id)?.default.is_none() {
+        let foreign = clauses.constraints.iter_mut().filter(|it| it.contype() == C::ConstrForeign);
+        foreign.for_each(|constraint| constraint.skip_validation = true);
+    }
+    Ok(clauses.constraints)
+}
 
-    /// Gives the existing rows the default of a new column. Returns whether that is a constant other than NULL.
-    async fn fill_column(&mut self, table: Oid, id: ColumnId) -> Result<bool> {
-        let (table, scope) = (self.table(table)?, self.scope());
-        let Some(default) = self.bind_default(column(&table, id)?, &scope)? else { return Ok(false) };
-        if is_volatile(&default) {
-            return self.rewrite(&table, Some((id, &default))).await.map(|()| false);
-        }
-        self.draft.flush(self.transaction)?;
-        let value = self.evaluate(&default, &[], &scope).await?;
-        let missing = (!value.is_null()).then(|| row::encode([(id, &value)]));
-        self.draft.edit_column(table.id, id, |column| column.missing = missing)?;
-        Ok(!value.is_null())
+/// Gives the existing rows the default of a new column. Returns whether that is a constant other than NULL.
+async fn fill_column(change: &mut SchemaChange<'_>, table: Oid, id: ColumnId) -> Result<bool> {
+    let (table, scope) = (change.table(table)?, change.scope());
+    let Some(default) = expression::bind_default(column(&table, id)?, &scope)? else {
+        return Ok(false);
+    };
+    if is_volatile(&default) {
+        return rows::rewrite(change, &table, Some((id, &default))).await.map(|()| false);
     }
+    change.flush()?;
+    let value = change.evaluate(&default, &[], &scope).await?;
+    let missing = (!value.is_null()).then(|| row::encode([(id, &value)]));
+    change.draft_mut().edit_column(table.id, id, |column| column.missing = missing)?;
+    Ok(!value.is_null())
+}
 
-    /// Sets or drops a default.
-    pub fn set_default(&mut self, table: Oid, id: ColumnId, expression: Option<&Node>) -> Result<()> {
-        let table = self.table(table)?;
-        let column = column(&table, id)?;
-        if let Some(ColumnDefault::Identity(..)) = column.default {
-            bail!(SYNTAX_ERROR, "{} is an identity column", column_text(&table, column));
-        }
-        let mut default = None;
-        if let Some(node) = expression {
-            default = self
-                .stored_default(&sql_bind::constant(node, &column.name, column.ty, &self.scope())?, column)?;
-        }
-        self.draft.edit_column(table.id, id, |column| column.default = default)
+/// Sets or drops a default.
+pub(crate) fn set_default(
+    change: &mut SchemaChange<'_>,
+    table: Oid,
+    id: ColumnId,
+    expression: Option<&Node>,
+) -> Result<()> {
+    let table = change.table(table)?;
+    let column = column(&table, id)?;
+    if let Some(ColumnDefault::Identity(..)) = column.default {
+        bail!(SYNTAX_ERROR, "{} is an identity column", column_text(&table, column));
     }
+    let mut default = None;
+    if let Some(node) = expression {
+        default = expression::stored_default(
+            change,
+            &sql_bind::constant(node, &column.name, column.ty, &change.scope())?,
+            column,
+        )?;
+    }
+    change.draft_mut().edit_column(table.id, id, |column| column.default = default)
+}
 
-    async fn make_identity(&mut self, table: Oid, id: ColumnId, identity: &Constraint) -> Result<()> {
-        let when = if identity.generated_when == "a" { Identity::Always } else { Identity::ByDefault };
-        let sequence = self.owned_sequence(table, id, &definitions(&identity.options)?).await?;
-        self.draft
-            .edit_column(table, id, |column| column.default = Some(ColumnDefault::Identity(when, sequence)))
-    }
+async fn make_identity(
+    change: &mut SchemaChange<'_>,
+    table: Oid,
+    id: ColumnId,
+    identity: &Constraint,
+) -> Result<()> {
+    let when = if identity.generated_when == "a" { Identity::Always } else { Identity::ByDefault };
+    let sequence = sequence::owned_sequence(change, table, id, &definitions(&identity.options)?).await?;
+    change
+        .draft_mut()
+        .edit_column(table, id, |column| column.default = Some(ColumnDefault::Identity(when, sequence)))
+}
 
-    /// `ADD GENERATED … AS IDENTITY`.
-    pub async fn add_identity(
-        &mut self,
-        table: &Table,
-        column: &Column,
-        identity: &Constraint,
-    ) -> Result<()> {
-        crate::sequence::bounds(column.ty)?;
-        let problem = match column.default {
-            _ if !column.not_null => "must be declared NOT NULL before identity can be added",
-            Some(ColumnDefault::Identity(..)) => "is already an identity column",
-            Some(_) => "already has a default value",
-            None => return self.make_identity(table.id, column.id, identity).await,
-        };
-        bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "{} {problem}", column_text(table, column))
-    }
+/// `ADD GENERATED … AS IDENTITY`.
+pub(crate) async fn add_identity(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    column: &Column,
+    identity: &Constraint,
+) -> Result<()> {
+    sequence::bounds(column.ty)?;
+    let problem = match column.default {
+        _ if !column.not_null => "must be declared NOT NULL before identity can be added",
+        Some(ColumnDefault::Identity(..)) => "is already an identity column",
+        Some(_) => "already has a default value",
+        None => return make_identity(change, table.id, column.id, identity).await,
+    };
+    bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "{} {problem}", column_text(table, column))
+}
 
-    /// `SET GENERATED`, and the options of an identity's sequence.
-    pub async fn set_identity(&mut self, table: &Table, column: &Column, options: &[Node]) -> Result<()> {
-        let (mut when, sequence) = identity_of(table, column)?;
-        let (generated, others): (Vec<_>, Vec<_>) =
-            definitions(options)?.into_iter().partition(|it| it.defname == "generated");
-        match generated[..] {
-            [] => {}
-            [option] if argument(option)? == Some(b'a'.to_string()) => when = Identity::Always,
-            [_] => when = Identity::ByDefault,
-            _ => bail!(SYNTAX_ERROR, "conflicting or redundant options"),
-        }
-        self.change_sequence(sequence, &others).await?;
-        let default = Some(ColumnDefault::Identity(when, sequence));
-        self.draft.edit_column(table.id, column.id, |column| column.default = default)
+/// `SET GENERATED`, and the options of an identity's sequence.
+pub(crate) async fn set_identity(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    column: &Column,
+    options: &[Node],
+) -> Result<()> {
+    let (mut when, sequence) = identity_of(table, column)?;
+    let (generated, others): (Vec<_>, Vec<_>) =
+        definitions(options)?.into_iter().partition(|it| it.defname == "generated");
+    match generated[..] {
+        [] => {}
+        [option] if argument(option)? == Some(b'a'.to_string()) => when = Identity::Always,
+        [_] => when = Identity::ByDefault,
+        _ => bail!(SYNTAX_ERROR, "conflicting or redundant options"),
     }
+    sequence::change_sequence(change, sequence, &others).await?;
+    let default = Some(ColumnDefault::Identity(when, sequence));
+    change.draft_mut().edit_column(table.id, column.id, |column| column.default = default)
 }
 
 /// Returns when an identity column is generated, and its sequence.

@@ -8,88 +8,80 @@ use sql_catalog::{Catalog, Enum, Object, Target, View};
 use sql_types::text::quote_literal;
 use sql_types::{Label, Oid, Result, Scalar, bail, error};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::naming::MAX_NAME;
 use crate::syntax::{optional, range_var, refuse, strings};
+use crate::{expression, lookup, owner};
 
-impl Change<'_> {
-    pub async fn create_enum(&mut self, statement: &CreateEnumStmt) -> Result<()> {
-        let relation = range_var(&strings(&statement.type_name)?)?;
-        let (schema, name) = (self.schema_for(&relation).await?, relation.relname);
-        // A permanent table could use it, and would lose columns when the session ends.
-        refuse(&[(self.is_temporary(schema), "a temporary type")])?;
-        self.check_no_type(schema, &name)?;
-        let (mut labels, mut seen) = (Vec::new(), BTreeSet::new());
-        for (label, order) in strings(&statement.vals)?.into_iter().zip(1_u32..) {
-            check_label(label)?;
-            if !seen.insert(label) {
-                bail!(UNIQUE_VIOLATION, "enum label \"{label}\" used more than once");
-            }
-            labels.push(Arc::new(Label { name: label.to_owned(), order: order.into() }));
+pub(crate) async fn create_enum(change: &mut SchemaChange<'_>, statement: &CreateEnumStmt) -> Result<()> {
+    let relation = range_var(&strings(&statement.type_name)?)?;
+    let (schema, name) = (lookup::schema_for(change, &relation).await?, relation.relname);
+    // A permanent table could use it, and would lose columns when the session ends.
+    refuse(&[(lookup::is_temporary(change, schema), "a temporary type")])?;
+    lookup::check_no_type(change, schema, &name)?;
+    let (mut labels, mut seen) = (Vec::new(), BTreeSet::new());
+    for (label, order) in strings(&statement.vals)?.into_iter().zip(1_u32..) {
+        check_label(label)?;
+        if !seen.insert(label) {
+            bail!(UNIQUE_VIOLATION, "enum label \"{label}\" used more than once");
         }
-        let id = self.new_ids(2).await?;
-        self.draft.put(Object::Enum(Arc::new(Enum {
-            id,
-            schema,
-            name,
-            labels,
-            comment: None,
-            access: self.new_access(),
-        })));
-        Ok(())
+        labels.push(Arc::new(Label { name: label.to_owned(), order: order.into() }));
     }
+    let (id, access) = (change.new_ids(2).await?, owner::new_access(change));
+    change.draft_mut().put(Object::Enum(Arc::new(Enum { id, schema, name, labels, comment: None, access })));
+    Ok(())
+}
 
-    pub fn alter_enum(&mut self, statement: &AlterEnumStmt) -> Result<()> {
-        let id = self.enum_named(&strings(&statement.type_name)?)?;
-        let (labels, name) = (self.draft.enumeration(id)?.labels.clone(), statement.new_val.clone());
-        check_label(&name)?;
-        let position = |name: &str| {
-            let position = labels.iter().position(|label| label.name == name);
-            position
-                .ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "\"{name}\" is not an existing enum label"))
-        };
-        let (renames, has_neighbor) = self.enum_clauses(statement);
-        let renamed = renames.then(|| position(&statement.old_val)).transpose()?;
-        if position(&name).is_ok() {
-            let error = error!(DUPLICATE_OBJECT, "enum label \"{name}\" already exists");
-            return self.skip_or_fail(statement.skip_if_new_val_exists, error);
-        }
-        if let Some(at) = renamed {
-            let in_view = |it: &Object| matches!(it, Object::View(view) if may_spell(&self.draft, view, id, &statement.old_val));
-            refuse(&[(self.draft.objects().any(in_view), "renaming an enum label that a view may use")])?;
-            let before = Catalog::clone(&self.draft);
-            self.draft
-                .edit_enum(id, |ty| ty.labels[at] = Arc::new(Label { name, order: labels[at].order }))?;
-            // Their text may spell the label, and so mean something else from now on.
-            for (table, _) in before.builds() {
-                self.draft.cancel_builds(table.id, |build| {
-                    matches!(build.target, Target::View(_) | Target::Check(_))
-                })?;
-            }
-            return self.reprint(&before);
-        }
-        let mut at = labels.len();
-        if has_neighbor {
-            at = position(&statement.new_val_neighbor)? + usize::from(statement.new_val_is_after);
-        }
-        let (lower, higher) = labels.split_at(at);
-        let order = between(lower.last().map(|label| label.order), higher.first().map(|label| label.order))?;
-        self.draft.edit_enum(id, |ty| ty.labels.insert(at, Arc::new(Label { name, order })))
+pub(crate) fn alter_enum(change: &mut SchemaChange<'_>, statement: &AlterEnumStmt) -> Result<()> {
+    let id = lookup::enum_named(change, &strings(&statement.type_name)?)?;
+    let (labels, name) = (change.draft().enumeration(id)?.labels.clone(), statement.new_val.clone());
+    check_label(&name)?;
+    let position = |name: &str| {
+        let position = labels.iter().position(|label| label.name == name);
+        position.ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "\"{name}\" is not an existing enum label"))
+    };
+    let (renames, has_neighbor) = enum_clauses(change, statement);
+    let renamed = renames.then(|| position(&statement.old_val)).transpose()?;
+    if position(&name).is_ok() {
+        let error = error!(DUPLICATE_OBJECT, "enum label \"{name}\" already exists");
+        return change.skip_or_fail(statement.skip_if_new_val_exists, error);
     }
+    if let Some(at) = renamed {
+        let in_view = |it: &Object| matches!(it, Object::View(view) if may_spell(change.draft(), view, id, &statement.old_val));
+        refuse(&[(change.draft().objects().any(in_view), "renaming an enum label that a view may use")])?;
+        let before = Catalog::clone(change.draft());
+        change
+            .draft_mut()
+            .edit_enum(id, |ty| ty.labels[at] = Arc::new(Label { name, order: labels[at].order }))?;
+        // Their text may spell the label, and so mean something else from now on.
+        for (table, _) in before.builds() {
+            change.draft_mut().cancel_builds(table.id, |build| {
+                matches!(build.target, Target::View(_) | Target::Check(_))
+            })?;
+        }
+        return expression::reprint(change, &before);
+    }
+    let mut at = labels.len();
+    if has_neighbor {
+        at = position(&statement.new_val_neighbor)? + usize::from(statement.new_val_is_after);
+    }
+    let (lower, higher) = labels.split_at(at);
+    let order = between(lower.last().map(|label| label.order), higher.first().map(|label| label.order))?;
+    change.draft_mut().edit_enum(id, |ty| ty.labels.insert(at, Arc::new(Label { name, order })))
+}
 
-    /// Returns whether the statement says `RENAME VALUE`, and whether it says `BEFORE` or `AFTER`. The parse tree does
-    /// not tell an empty label from none, but both forms have a second string.
-    fn enum_clauses(&self, statement: &AlterEnumStmt) -> (bool, bool) {
-        use pg_query::protobuf::Token;
-        if optional(&statement.old_val).or(optional(&statement.new_val_neighbor)).is_some() {
-            return (!statement.old_val.is_empty(), statement.old_val.is_empty());
-        }
-        let tokens = sql_bind::tokens(self.request.text).unwrap_or_default();
-        let after_label = tokens.iter().map(|it| it.token()).skip_while(|token| *token != Token::Sconst);
-        let after_label: Vec<Token> = after_label.collect();
-        let has = |token| after_label.contains(&token);
-        (has(Token::To), has(Token::Before) || has(Token::After))
+/// Returns whether the statement says `RENAME VALUE`, and whether it says `BEFORE` or `AFTER`. The parse tree does
+/// not tell an empty label from none, but both forms have a second string.
+fn enum_clauses(change: &SchemaChange<'_>, statement: &AlterEnumStmt) -> (bool, bool) {
+    use pg_query::protobuf::Token;
+    if optional(&statement.old_val).or(optional(&statement.new_val_neighbor)).is_some() {
+        return (!statement.old_val.is_empty(), statement.old_val.is_empty());
     }
+    let tokens = sql_bind::tokens(change.request().text).unwrap_or_default();
+    let after_label = tokens.iter().map(|it| it.token()).skip_while(|token| *token != Token::Sconst);
+    let after_label: Vec<Token> = after_label.collect();
+    let has = |token| after_label.contains(&token);
+    (has(Token::To), has(Token::Before) || has(Token::After))
 }
 
 fn check_label(label: &str) -> Result<()> {

@@ -11,85 +11,87 @@ use sql_functions::{Body, Environment, SequenceCall, Volatility};
 use sql_ir::Expr;
 use sql_types::{Error, Oid, Result, Type, Value};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::print::print;
 use crate::retype::assigned;
 use crate::scope::Scope;
 
-impl Change<'_> {
-    /// Returns the text to store for a check.
-    pub fn stored_check(&self, condition: &Expr, table: &Table) -> Result<String> {
-        let text = print(condition, &table.columns, &self.draft, self.session)?;
-        // What cannot be bound again would make the table unusable.
-        sql_bind::check(&parse(&text)?, table, &self.scope())?;
-        Ok(text)
-    }
+/// Returns the text to store for a check.
+pub(crate) fn stored_check(change: &SchemaChange<'_>, condition: &Expr, table: &Table) -> Result<String> {
+    let text = print(condition, &table.columns, change.draft(), change.session())?;
+    // What cannot be bound again would make the table unusable.
+    sql_bind::check(&parse(&text)?, table, &change.scope())?;
+    Ok(text)
+}
 
-    /// Returns what to store for a default. NULL needs nothing.
-    pub fn stored_default(&self, default: &Expr, column: &Column) -> Result<Option<ColumnDefault>> {
-        let default = without_implicit_casts(default);
-        if matches!(default, Expr::Const(Value::Null, _)) && column.ty.modifier < 0 {
-            return Ok(None);
+/// Returns what to store for a default. NULL needs nothing.
+pub(crate) fn stored_default(
+    change: &SchemaChange<'_>,
+    default: &Expr,
+    column: &Column,
+) -> Result<Option<ColumnDefault>> {
+    let default = without_implicit_casts(default);
+    if matches!(default, Expr::Const(Value::Null, _)) && column.ty.modifier < 0 {
+        return Ok(None);
+    }
+    if let Expr::Call(call) = default
+        && let Body::Sequence(SequenceCall::Nextval) = call.function.body
+        && let [Expr::Const(Value::Int(id), _)] = call.arguments[..]
+        && let Some(id) = Oid::try_from(id).ok().filter(|id| change.draft().sequence(*id).is_ok())
+        && matches!(column.ty, Type::INT2 | Type::INT4 | Type::INT8)
+    {
+        return Ok(Some(ColumnDefault::Sequence(id)));
+    }
+    let text = print(default, &[], change.draft(), change.session())?;
+    sql_bind::constant(&parse(&text)?, &column.name, column.ty, &change.scope())?;
+    Ok(Some(ColumnDefault::Expression(text)))
+}
+
+/// Returns the default of a column, with its type.
+pub(crate) fn bind_default(column: &Column, scope: &Scope<'_>) -> Result<Option<Expr>> {
+    Ok(match &column.default {
+        None => None,
+        Some(ColumnDefault::Expression(text)) => {
+            Some(sql_bind::constant(&parse(text)?, &column.name, column.ty, scope)?)
         }
-        if let Expr::Call(call) = default
-            && let Body::Sequence(SequenceCall::Nextval) = call.function.body
-            && let [Expr::Const(Value::Int(id), _)] = call.arguments[..]
-            && let Some(id) = Oid::try_from(id).ok().filter(|id| self.draft.sequence(*id).is_ok())
-            && matches!(column.ty, Type::INT2 | Type::INT4 | Type::INT8)
-        {
-            return Ok(Some(ColumnDefault::Sequence(id)));
+        Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => {
+            let node = parse(&format!("nextval('{id}')"))?;
+            assigned(sql_bind::constant(&node, &column.name, Type::INT8, scope)?, column.ty)
         }
-        let text = print(default, &[], &self.draft, self.session)?;
-        sql_bind::constant(&parse(&text)?, &column.name, column.ty, &self.scope())?;
-        Ok(Some(ColumnDefault::Expression(text)))
-    }
+    })
+}
 
-    /// Returns the default of a column, with its type.
-    pub fn bind_default(&self, column: &Column, scope: &Scope<'_>) -> Result<Option<Expr>> {
-        Ok(match &column.default {
-            None => None,
-            Some(ColumnDefault::Expression(text)) => {
-                Some(sql_bind::constant(&parse(text)?, &column.name, column.ty, scope)?)
-            }
-            Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => {
-                let node = parse(&format!("nextval('{id}')"))?;
-                assigned(sql_bind::constant(&node, &column.name, Type::INT8, scope)?, column.ty)
-            }
-        })
-    }
-
-    /// Brings the names in defaults and checks up to date, after something in the catalog `before` has been renamed.
-    pub fn reprint(&mut self, before: &Catalog) -> Result<()> {
-        let scope = self.scope_of(before);
-        let is_stale =
-            |text: &str| before.mentioned(text).into_iter().any(|id| is_renamed(id, before, &self.draft));
-        let mut reprinted = Vec::new();
-        for object in before.objects() {
-            let Object::Table(old) = object else { continue };
-            let mut new = self.table(old.id)?;
-            for (at, column) in old.columns.iter().enumerate() {
-                if matches!(&column.default, Some(ColumnDefault::Expression(text)) if is_stale(text))
-                    && let Some(default) = self.bind_default(column, &scope)?
-                    && let Some(column) = Arc::make_mut(&mut new).columns.get_mut(at)
-                {
-                    column.default = self.stored_default(&default, column)?;
-                }
-            }
-            for (at, check) in new.checks.clone().iter().enumerate() {
-                let is_column_renamed =
-                    |id: &_| old.column(*id).map(|it| &it.name) != new.column(*id).map(|it| &it.name);
-                if check.columns.iter().any(is_column_renamed) || is_stale(&check.expression) {
-                    let text = self.stored_check(&bind_check(check, old, &scope)?, &new)?;
-                    Arc::make_mut(&mut new).checks[at].expression = text;
-                }
-            }
-            if !Arc::ptr_eq(&new, self.draft.table(old.id)?) {
-                reprinted.push(Object::Table(new));
+/// Brings the names in defaults and checks up to date, after something in the catalog `before` has been renamed.
+pub(crate) fn reprint(change: &mut SchemaChange<'_>, before: &Catalog) -> Result<()> {
+    let scope = change.scope_of(before);
+    let is_stale =
+        |text: &str| before.mentioned(text).into_iter().any(|id| is_renamed(id, before, change.draft()));
+    let mut reprinted = Vec::new();
+    for object in before.objects() {
+        let Object::Table(old) = object else { continue };
+        let mut new = change.table(old.id)?;
+        for (at, column) in old.columns.iter().enumerate() {
+            if matches!(&column.default, Some(ColumnDefault::Expression(text)) if is_stale(text))
+                && let Some(default) = bind_default(column, &scope)?
+                && let Some(column) = Arc::make_mut(&mut new).columns.get_mut(at)
+            {
+                column.default = stored_default(change, &default, column)?;
             }
         }
-        reprinted.into_iter().for_each(|table| self.draft.put(table));
-        Ok(())
+        for (at, check) in new.checks.clone().iter().enumerate() {
+            let is_column_renamed =
+                |id: &_| old.column(*id).map(|it| &it.name) != new.column(*id).map(|it| &it.name);
+            if check.columns.iter().any(is_column_renamed) || is_stale(&check.expression) {
+                let text = stored_check(change, &bind_check(check, old, &scope)?, &new)?;
+                Arc::make_mut(&mut new).checks[at].expression = text;
+            }
+        }
+        if !Arc::ptr_eq(&new, change.draft().table(old.id)?) {
+            reprinted.push(Object::Table(new));
+        }
     }
+    reprinted.into_iter().for_each(|table| change.draft_mut().put(table));
+    Ok(())
 }
 
 /// Returns whether the name of an enum or a relation has changed, or that of its schema, or a label.

@@ -10,182 +10,193 @@ use sql_functions::Environment;
 use sql_functions::cast::{Coercion, coercion};
 use sql_types::{Error, Result, Scalar, Type, Value, bail, error, key};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::column::column;
 use crate::index::MAX_KEY_COLUMNS;
 use crate::naming::{Rule, rule_name, rule_named};
 use crate::rows::{Scan, key_text};
 use crate::syntax::{refuse, required, strings};
+use crate::{build, lookup, owner};
 
 /// How many parents are looked up at once.
 const BATCH: usize = 256;
 
-impl Change<'_> {
-    pub async fn add_foreign_key(&mut self, table: &Table, constraint: &Constraint) -> Result<()> {
-        refuse(&[
-            (constraint.fk_with_period || constraint.pk_with_period, "PERIOD in a foreign key"),
-            (!constraint.fk_del_set_cols.is_empty(), "a list of columns after ON DELETE SET"),
-        ])?;
-        let name =
-            rule_name(&self.draft, table, &constraint.conname, &strings(&constraint.fk_attrs)?, "fkey")?;
-        let parent = self.table(self.table_with(Privileges::REFERENCES, required(&constraint.pktable)?)?)?;
-        self.check_persistence(table, &parent)?;
-        let columns = key_columns(table, &constraint.fk_attrs)?;
-        let (index, parent_columns) = referenced(&parent, &constraint.pk_attrs)?;
-        if columns.len() != parent_columns.len() {
-            bail!(
-                INVALID_FOREIGN_KEY,
-                "number of referencing and referenced columns for foreign key disagree"
-            );
-        }
-        let key = ForeignKey {
-            id: self.new_ids(1).await?,
-            name,
-            columns,
-            parent: parent.id,
-            parent_columns,
-            parent_index: index.id,
-            match_full: constraint.fk_matchtype == "f",
-            on_delete: action(&constraint.fk_del_action),
-            on_update: action(&constraint.fk_upd_action),
-            deferral: deferral(constraint.deferrable, constraint.initdeferred),
-            validated: constraint.initially_valid || self.new_table.is_some(),
-            comment: None,
-        };
-        self.check_key_types(table, &key)?;
-        if !constraint.skip_validation {
-            self.validate_foreign_key(table, &key).await?;
-        }
-        self.draft.edit_table(table.id, |table| table.foreign_keys.push(key))?;
-        if !parent.referenced_by.contains(&table.id) {
-            self.draft.edit_table(parent.id, |parent| parent.referenced_by.push(table.id))?;
-        }
-        Ok(())
+pub(crate) async fn add_foreign_key(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    constraint: &Constraint,
+) -> Result<()> {
+    refuse(&[
+        (constraint.fk_with_period || constraint.pk_with_period, "PERIOD in a foreign key"),
+        (!constraint.fk_del_set_cols.is_empty(), "a list of columns after ON DELETE SET"),
+    ])?;
+    let name =
+        rule_name(change.draft(), table, &constraint.conname, &strings(&constraint.fk_attrs)?, "fkey")?;
+    let parent =
+        change.table(lookup::table_with(change, Privileges::REFERENCES, required(&constraint.pktable)?)?)?;
+    check_persistence(change, table, &parent)?;
+    let columns = key_columns(table, &constraint.fk_attrs)?;
+    let (index, parent_columns) = referenced(&parent, &constraint.pk_attrs)?;
+    if columns.len() != parent_columns.len() {
+        bail!(INVALID_FOREIGN_KEY, "number of referencing and referenced columns for foreign key disagree");
     }
+    let key = ForeignKey {
+        id: change.new_ids(1).await?,
+        name,
+        columns,
+        parent: parent.id,
+        parent_columns,
+        parent_index: index.id,
+        match_full: constraint.fk_matchtype == "f",
+        on_delete: action(&constraint.fk_del_action),
+        on_update: action(&constraint.fk_upd_action),
+        deferral: deferral(constraint.deferrable, constraint.initdeferred),
+        validated: constraint.initially_valid || change.new_table().is_some(),
+        comment: None,
+    };
+    check_key_types(change, table, &key)?;
+    if !constraint.skip_validation {
+        validate_foreign_key(change, table, &key).await?;
+    }
+    change.draft_mut().edit_table(table.id, |table| table.foreign_keys.push(key))?;
+    if !parent.referenced_by.contains(&table.id) {
+        change.draft_mut().edit_table(parent.id, |parent| parent.referenced_by.push(table.id))?;
+    }
+    Ok(())
+}
 
-    /// Fails if a table could outlive the one that it references, or be seen by more sessions.
-    pub fn check_persistence(&self, table: &Table, parent: &Table) -> Result<()> {
-        if self.is_temporary(table.schema) != self.is_temporary(parent.schema)
-            || parent.unlogged && !table.unlogged
-        {
-            let kind = if self.is_temporary(table.schema) { "temporary" } else { "permanent" };
-            bail!(INVALID_TABLE_DEFINITION, "constraints on {kind} tables may reference only {kind} tables");
+/// Fails if a table could outlive the one that it references, or be seen by more sessions.
+pub(crate) fn check_persistence(change: &SchemaChange<'_>, table: &Table, parent: &Table) -> Result<()> {
+    if lookup::is_temporary(change, table.schema) != lookup::is_temporary(change, parent.schema)
+        || parent.unlogged && !table.unlogged
+    {
+        let kind = if lookup::is_temporary(change, table.schema) { "temporary" } else { "permanent" };
+        bail!(INVALID_TABLE_DEFINITION, "constraints on {kind} tables may reference only {kind} tables");
+    }
+    Ok(())
+}
+
+/// Fails unless each referencing column can be compared with the referenced one, by the order of that.
+pub(crate) fn check_key_types(change: &SchemaChange<'_>, table: &Table, key: &ForeignKey) -> Result<()> {
+    let parent = change.draft().table(key.parent)?;
+    for (own, other) in key.columns.iter().zip(&key.parent_columns) {
+        let (own, other) = (column(table, *own)?, column(parent, *other)?);
+        let (from, to) = (own.ty.base(), other.ty.base());
+        let is_date = |ty: Type| matches!(ty, Type::DATE | Type::TIMESTAMP | Type::TIMESTAMPTZ);
+        let is_implicit = !from.is_array && coercion(from, to) == Some(Coercion::Implicit);
+        if key_family(from) == key_family(to) || is_implicit || is_date(from) && is_date(to) {
+            continue;
         }
-        Ok(())
+        let types = format!("{} and {}", change.type_text(from), change.type_text(to));
+        let (own, other) = (&own.name, &other.name);
+        return Err(error!(
+            DATATYPE_MISMATCH,
+            "foreign key constraint \"{}\" cannot be implemented", key.name
+        )
+        .with_detail(format!("Key columns \"{own}\" and \"{other}\" are of incompatible types: {types}.")));
     }
+    Ok(())
+}
 
-    /// Fails unless each referencing column can be compared with the referenced one, by the order of that.
-    pub fn check_key_types(&self, table: &Table, key: &ForeignKey) -> Result<()> {
-        let parent = self.draft.table(key.parent)?;
-        for (own, other) in key.columns.iter().zip(&key.parent_columns) {
-            let (own, other) = (column(table, *own)?, column(parent, *other)?);
-            let (from, to) = (own.ty.base(), other.ty.base());
-            let is_date = |ty: Type| matches!(ty, Type::DATE | Type::TIMESTAMP | Type::TIMESTAMPTZ);
-            let is_implicit = !from.is_array && coercion(from, to) == Some(Coercion::Implicit);
-            if key_family(from) == key_family(to) || is_implicit || is_date(from) && is_date(to) {
-                continue;
-            }
-            let types = format!("{} and {}", self.type_text(from), self.type_text(to));
-            let (own, other) = (&own.name, &other.name);
-            return Err(error!(
-                DATATYPE_MISMATCH,
-                "foreign key constraint \"{}\" cannot be implemented", key.name
-            )
-            .with_detail(format!(
-                "Key columns \"{own}\" and \"{other}\" are of incompatible types: {types}."
-            )));
-        }
-        Ok(())
+pub(crate) async fn validate_foreign_key(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    key: &ForeignKey,
+) -> Result<()> {
+    let storage = referenced_index(change, key)?.1.storage;
+    if build::take_build(change, table, Target::ForeignKey(key.clone(), storage)).await?.is_some() {
+        return Ok(());
     }
+    test_foreign_key(change, table, key, Scan::new(change, table)).await
+}
 
-    pub async fn validate_foreign_key(&mut self, table: &Table, key: &ForeignKey) -> Result<()> {
-        let storage = self.referenced_index(key)?.1.storage;
-        if self.take_build(table, Target::ForeignKey(key.clone(), storage)).await?.is_some() {
-            return Ok(());
-        }
-        self.test_foreign_key(table, key, Scan::new(self, table)).await
-    }
+fn referenced_index(change: &SchemaChange<'_>, key: &ForeignKey) -> Result<(Arc<Table>, Index)> {
+    let found = change.draft().index(key.parent_index).map(|(parent, index)| (parent.clone(), index.clone()));
+    found.ok_or_else(|| Error::internal("a foreign key has lost its index"))
+}
 
-    fn referenced_index(&self, key: &ForeignKey) -> Result<(Arc<Table>, Index)> {
-        let found = self.draft.index(key.parent_index).map(|(parent, index)| (parent.clone(), index.clone()));
-        found.ok_or_else(|| Error::internal("a foreign key has lost its index"))
-    }
-
-    pub async fn test_foreign_key(&mut self, table: &Table, key: &ForeignKey, scan: Scan<'_>) -> Result<()> {
-        let ((parent, index), scope) = (self.referenced_index(key)?, self.scope());
-        let violation = error!(
-            FOREIGN_KEY_VIOLATION,
-            "insert or update on table \"{}\" violates foreign key constraint \"{}\"", table.name, key.name
-        );
-        let violation = violation
-            .in_table(&self.draft.schema(table.schema)?.name, &table.name)
-            .in_constraint(&key.name)
-            .in_routine("ri_ReportViolation");
-        let types = key
-            .columns
+pub(crate) async fn test_foreign_key(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    key: &ForeignKey,
+    scan: Scan<'_>,
+) -> Result<()> {
+    let ((parent, index), scope) = (referenced_index(change, key)?, change.scope());
+    let violation = error!(
+        FOREIGN_KEY_VIOLATION,
+        "insert or update on table \"{}\" violates foreign key constraint \"{}\"", table.name, key.name
+    );
+    let violation = violation
+        .in_table(&change.draft().schema(table.schema)?.name, &table.name)
+        .in_constraint(&key.name)
+        .in_routine("ri_ReportViolation");
+    let types = key
+        .columns
+        .iter()
+        .zip(&key.parent_columns)
+        .map(|(own, other)| Ok((column(table, *own)?.ty, column(&parent, *other)?.ty)));
+    let types: Vec<_> = types.collect::<Result<_>>()?;
+    let key_of = |row: &Vec<Value>| {
+        let values = row
             .iter()
-            .zip(&key.parent_columns)
-            .map(|(own, other)| Ok((column(table, *own)?.ty, column(&parent, *other)?.ty)));
-        let types: Vec<_> = types.collect::<Result<_>>()?;
-        let key_of = |row: &Vec<Value>| {
-            let values = row
-                .iter()
-                .zip(&types)
-                .map(|(value, (from, to))| as_referenced(value, *from, *to, scope.context()));
-            Some(parent_key(&parent, &index, key, &values.collect::<Option<Vec<_>>>()?))
-        };
-        let mut scan = scan.of_columns(key.columns.clone());
-        loop {
-            let (mut batch, mut memory) = (Vec::new(), self.budget.reserve());
-            while batch.len() < BATCH
-                && let Some(row) = scan.next(self.transaction).await?
-            {
-                if !row.iter().any(Value::is_null) {
-                    memory.grow(row.iter().map(Value::size).sum())?;
-                    batch.push(row);
-                } else if key.match_full && !row.iter().all(Value::is_null) {
-                    return Err(violation
-                        .with_detail("MATCH FULL does not allow mixing of null and nonnull key values."));
-                }
-            }
-            if batch.is_empty() {
-                return Ok(());
-            }
-            let wanted = batch.iter().map_while(key_of).collect();
-            let found = self.transaction.expect_present(wanted).await?;
-            if let Some(row) = batch.get(found.iter().take_while(|found| **found).count()) {
-                // The owner of the parent can get here too, by changing the type of its key.
-                let text = match self.require(table.id, Privileges::SELECT) {
-                    Ok(()) => key_text(table, key.columns.iter().copied().zip(row), scope.context())?,
-                    Err(_) => "Key".to_owned(),
-                };
+            .zip(&types)
+            .map(|(value, (from, to))| as_referenced(value, *from, *to, scope.context()));
+        Some(parent_key(&parent, &index, key, &values.collect::<Option<Vec<_>>>()?))
+    };
+    let mut scan = scan.of_columns(key.columns.clone());
+    loop {
+        let (mut batch, mut memory) = (Vec::new(), change.budget().reserve());
+        while batch.len() < BATCH
+            && let Some(row) = scan.next(change.transaction()).await?
+        {
+            if !row.iter().any(Value::is_null) {
+                memory.grow(row.iter().map(Value::size).sum())?;
+                batch.push(row);
+            } else if key.match_full && !row.iter().all(Value::is_null) {
                 return Err(
-                    violation.with_detail(format!("{text} is not present in table \"{}\".", parent.name))
+                    violation.with_detail("MATCH FULL does not allow mixing of null and nonnull key values.")
                 );
             }
         }
+        if batch.is_empty() {
+            return Ok(());
+        }
+        let wanted = batch.iter().map_while(key_of).collect();
+        let found = change.transaction().expect_present(wanted).await?;
+        if let Some(row) = batch.get(found.iter().take_while(|found| **found).count()) {
+            // The owner of the parent can get here too, by changing the type of its key.
+            let text = match owner::require(change, table.id, Privileges::SELECT) {
+                Ok(()) => key_text(table, key.columns.iter().copied().zip(row), scope.context())?,
+                Err(_) => "Key".to_owned(),
+            };
+            return Err(violation.with_detail(format!("{text} is not present in table \"{}\".", parent.name)));
+        }
     }
+}
 
-    /// `ALTER CONSTRAINT`.
-    pub fn alter_constraint(&mut self, table: &Table, change: &AtAlterConstraint) -> Result<()> {
-        refuse(&[
-            (change.alter_enforceability && !change.is_enforced, "NOT ENFORCED"),
-            (change.alter_inheritability, "changing the inheritance of a constraint"),
-        ])?;
-        let Rule::ForeignKey(id) = rule_named(table, &change.conname)? else {
-            let (name, table) = (&change.conname, &table.name);
-            bail!(
-                WRONG_OBJECT_TYPE,
-                "constraint \"{name}\" of relation \"{table}\" is not a foreign key constraint"
-            );
-        };
-        self.draft.edit_table(table.id, |table| {
-            for key in table.foreign_keys.iter_mut().filter(|key| key.id == id && change.alter_deferrability)
-            {
-                key.deferral = deferral(change.deferrable, change.initdeferred);
-            }
-        })
-    }
+/// `ALTER CONSTRAINT`.
+pub(crate) fn alter_constraint(
+    change: &mut SchemaChange<'_>,
+    table: &Table,
+    alteration: &AtAlterConstraint,
+) -> Result<()> {
+    refuse(&[
+        (alteration.alter_enforceability && !alteration.is_enforced, "NOT ENFORCED"),
+        (alteration.alter_inheritability, "changing the inheritance of a constraint"),
+    ])?;
+    let Rule::ForeignKey(id) = rule_named(table, &alteration.conname)? else {
+        let (name, table) = (&alteration.conname, &table.name);
+        bail!(
+            WRONG_OBJECT_TYPE,
+            "constraint \"{name}\" of relation \"{table}\" is not a foreign key constraint"
+        );
+    };
+    change.draft_mut().edit_table(table.id, |table| {
+        for key in table.foreign_keys.iter_mut().filter(|key| key.id == id && alteration.alter_deferrability)
+        {
+            key.deferral = deferral(alteration.deferrable, alteration.initdeferred);
+        }
+    })
 }
 
 /// Returns one type for all those whose values have the same keys.

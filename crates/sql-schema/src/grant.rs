@@ -5,119 +5,120 @@ use pg_query::protobuf::{GrantStmt, GrantTargetType, Node, ObjectType};
 use sql_catalog::{EVERYBODY, Kind, Object, Privileges, SUPERUSER};
 use sql_types::{Error, Oid, Result, SqlState, bail};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::lookup::{check_not_built_in, wrong_kind};
 use crate::role::specifications;
 use crate::syntax::{keyword, malformed, refuse, string};
+use crate::{lookup, owner, role};
 
-impl Change<'_> {
-    pub fn grant(&mut self, statement: &GrantStmt) -> Result<()> {
-        refuse(&[(statement.grant_option, "GRANT OPTION"), (statement.grantor.is_some(), "GRANTED BY")])?;
-        let grantees = specifications(&statement.grantees)?.into_iter().map(|role| self.grantee(role));
-        let (grantees, names) =
-            (grantees.collect::<Result<Vec<_>>>()?, privilege_names(&statement.privileges)?);
-        if statement.objtype() == ObjectType::ObjectDatabase {
-            return self.grant_on_database(statement, &names, &grantees);
+pub(crate) fn grant(change: &mut SchemaChange<'_>, statement: &GrantStmt) -> Result<()> {
+    refuse(&[(statement.grant_option, "GRANT OPTION"), (statement.grantor.is_some(), "GRANTED BY")])?;
+    let grantees = specifications(&statement.grantees)?.into_iter().map(|role| role::grantee(change, role));
+    let (grantees, names) = (grantees.collect::<Result<Vec<_>>>()?, privilege_names(&statement.privileges)?);
+    if statement.objtype() == ObjectType::ObjectDatabase {
+        return grant_on_database(change, statement, &names, &grantees);
+    }
+    for node in &statement.objects {
+        for id in granted_objects(change, statement, node)? {
+            grant_on(change, id, &names, &grantees, statement.is_grant)?;
         }
-        for node in &statement.objects {
-            for id in self.granted_objects(statement, node)? {
-                self.grant_on(id, &names, &grantees, statement.is_grant)?;
-            }
+    }
+    Ok(())
+}
+
+/// Returns the objects that one name in the statement stands for.
+fn granted_objects(change: &SchemaChange<'_>, statement: &GrantStmt, node: &Node) -> Result<Vec<Oid>> {
+    let kinds: &[Kind] = match statement.objtype() {
+        ObjectType::ObjectTable => &[Kind::Table, Kind::View, Kind::MaterializedView],
+        ObjectType::ObjectSequence => &[Kind::Sequence],
+        ObjectType::ObjectSchema => {
+            let id = lookup::schema_named(change, string(node)?)?;
+            lookup::check_own(change, id)?;
+            return check_not_built_in(id).map(|()| vec![id]);
         }
+        other => {
+            return Err(Error::unsupported(format!("a privilege on a {}", keyword(other).to_lowercase())));
+        }
+    };
+    if statement.targtype() == GrantTargetType::AclTargetAllInSchema {
+        let schema = lookup::schema_named(change, string(node)?)?;
+        lookup::check_own(change, schema)?;
+        owner::require(change, schema, Privileges::USAGE)?;
+        return Ok(change
+            .draft()
+            .relations_in(schema)
+            .filter(|(kind, _)| kinds.contains(kind))
+            .map(|(_, id)| id)
+            .collect());
+    }
+    let Some(N::RangeVar(relation)) = &node.node else { return Err(malformed()) };
+    match lookup::any_relation(change, relation)? {
+        // `ON TABLE` takes a sequence too.
+        (kind, id) if kinds.contains(&kind) || kind == Kind::Sequence => Ok(vec![id]),
+        _ => Err(wrong_kind(&relation.relname, kinds[0])),
+    }
+}
+
+fn grant_on(
+    change: &mut SchemaChange<'_>,
+    id: Oid,
+    names: &[&str],
+    grantees: &[Oid],
+    is_grant: bool,
+) -> Result<()> {
+    let object = change.draft().object(id).ok_or_else(malformed)?;
+    let (all, (kind, name)) = (Privileges::all_on(object), Object::title(object));
+    let mut privileges = if names.is_empty() { all } else { Privileges::NONE };
+    for name in names {
+        match Privileges::named(name).filter(|privilege| privilege.meets(all)) {
+            Some(privilege) => privileges = privileges | privilege,
+            None => return Err(invalid(name, kind)),
+        }
+    }
+    if !change.draft().owns(change.session().role(), id) {
+        let name = name.to_owned();
+        return owner::require(change, id, all).map(|()| warn_of_no_effect(change, is_grant, &name));
+    }
+    change.draft_mut().edit_access(id, |access| {
+        refuse(&[(!is_grant && grantees.contains(&access.owner), "revoking a privilege from the owner")])?;
+        for grantee in grantees.iter().filter(|grantee| **grantee != access.owner) {
+            let granted = access.grants.entry(*grantee).or_default();
+            *granted = if is_grant { *granted | privileges } else { granted.without(privileges) };
+        }
+        access.grants.retain(|_, granted| *granted != Privileges::NONE);
         Ok(())
-    }
+    })?
+}
 
-    /// Returns the objects that one name in the statement stands for.
-    fn granted_objects(&self, statement: &GrantStmt, node: &Node) -> Result<Vec<Oid>> {
-        let kinds: &[Kind] = match statement.objtype() {
-            ObjectType::ObjectTable => &[Kind::Table, Kind::View, Kind::MaterializedView],
-            ObjectType::ObjectSequence => &[Kind::Sequence],
-            ObjectType::ObjectSchema => {
-                let id = self.schema_named(string(node)?)?;
-                self.check_own(id)?;
-                return check_not_built_in(id).map(|()| vec![id]);
-            }
-            other => {
-                return Err(Error::unsupported(format!(
-                    "a privilege on a {}",
-                    keyword(other).to_lowercase()
-                )));
-            }
-        };
-        if statement.targtype() == GrantTargetType::AclTargetAllInSchema {
-            let schema = self.schema_named(string(node)?)?;
-            self.check_own(schema)?;
-            self.require(schema, Privileges::USAGE)?;
-            return Ok(self
-                .draft
-                .relations_in(schema)
-                .filter(|(kind, _)| kinds.contains(kind))
-                .map(|(_, id)| id)
-                .collect());
-        }
-        let Some(N::RangeVar(relation)) = &node.node else { return Err(malformed()) };
-        match self.any_relation(relation)? {
-            // `ON TABLE` takes a sequence too.
-            (kind, id) if kinds.contains(&kind) || kind == Kind::Sequence => Ok(vec![id]),
-            _ => Err(wrong_kind(&relation.relname, kinds[0])),
-        }
+/// Any name means the one database. Everybody may connect to it, and create temporary tables.
+fn grant_on_database(
+    change: &mut SchemaChange<'_>,
+    statement: &GrantStmt,
+    names: &[&str],
+    grantees: &[Oid],
+) -> Result<()> {
+    if let Some(name) = names.iter().find(|name| !["create", "connect", "temp", "temporary"].contains(name)) {
+        return Err(invalid(name, "database"));
     }
-
-    fn grant_on(&mut self, id: Oid, names: &[&str], grantees: &[Oid], is_grant: bool) -> Result<()> {
-        let object = self.draft.object(id).ok_or_else(malformed)?;
-        let (all, (kind, name)) = (Privileges::all_on(object), Object::title(object));
-        let mut privileges = if names.is_empty() { all } else { Privileges::NONE };
-        for name in names {
-            match Privileges::named(name).filter(|privilege| privilege.meets(all)) {
-                Some(privilege) => privileges = privileges | privilege,
-                None => return Err(invalid(name, kind)),
-            }
-        }
-        if !self.draft.owns(self.session.role(), id) {
-            let name = name.to_owned();
-            return self.require(id, all).map(|()| self.warn_of_no_effect(is_grant, &name));
-        }
-        self.draft.edit_access(id, |access| {
-            refuse(&[(
-                !is_grant && grantees.contains(&access.owner),
-                "revoking a privilege from the owner",
-            )])?;
-            for grantee in grantees.iter().filter(|grantee| **grantee != access.owner) {
-                let granted = access.grants.entry(*grantee).or_default();
-                *granted = if is_grant { *granted | privileges } else { granted.without(privileges) };
-            }
-            access.grants.retain(|_, granted| *granted != Privileges::NONE);
-            Ok(())
-        })?
+    let (is_grant, has_create) = (statement.is_grant, names.is_empty() || names.contains(&"create"));
+    if grantees.contains(&EVERYBODY) {
+        refuse(&[
+            (is_grant && has_create, "granting CREATE on the database to PUBLIC"),
+            (!is_grant && names != ["create"], "revoking CONNECT or TEMPORARY from PUBLIC"),
+        ])?;
     }
-
-    /// Any name means the one database. Everybody may connect to it, and create temporary tables.
-    fn grant_on_database(&mut self, statement: &GrantStmt, names: &[&str], grantees: &[Oid]) -> Result<()> {
-        if let Some(name) =
-            names.iter().find(|name| !["create", "connect", "temp", "temporary"].contains(name))
-        {
-            return Err(invalid(name, "database"));
-        }
-        let (is_grant, has_create) = (statement.is_grant, names.is_empty() || names.contains(&"create"));
-        if grantees.contains(&EVERYBODY) {
-            refuse(&[
-                (is_grant && has_create, "granting CREATE on the database to PUBLIC"),
-                (!is_grant && names != ["create"], "revoking CONNECT or TEMPORARY from PUBLIC"),
-            ])?;
-        }
-        if !self.draft.is_superuser(self.session.role()) {
-            self.warn_of_no_effect(is_grant, self.session.database());
-            return Ok(());
-        }
-        let mut roles = grantees.iter().filter(|role| has_create && ![EVERYBODY, SUPERUSER].contains(role));
-        roles.try_for_each(|role| self.draft.edit_role(*role, |role| role.creates_schemas = is_grant))
+    if !change.draft().is_superuser(change.session().role()) {
+        warn_of_no_effect(change, is_grant, change.session().database());
+        return Ok(());
     }
+    let mut roles = grantees.iter().filter(|role| has_create && ![EVERYBODY, SUPERUSER].contains(role));
+    roles.try_for_each(|role| change.draft_mut().edit_role(*role, |role| role.creates_schemas = is_grant))
+}
 
-    fn warn_of_no_effect(&mut self, is_grant: bool, name: &str) {
-        match is_grant {
-            true => self.warn(SqlState("01007"), format!("no privileges were granted for \"{name}\"")),
-            false => self.warn(SqlState("01006"), format!("no privileges could be revoked for \"{name}\"")),
-        }
+fn warn_of_no_effect(change: &mut SchemaChange<'_>, is_grant: bool, name: &str) {
+    match is_grant {
+        true => change.warn(SqlState("01007"), format!("no privileges were granted for \"{name}\"")),
+        false => change.warn(SqlState("01006"), format!("no privileges could be revoked for \"{name}\"")),
     }
 }
 

@@ -7,12 +7,13 @@ use sql_types::key::Direction;
 use sql_types::{Error, Oid, Result, Type, bail, error};
 
 use crate::build::Online;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::column::column;
 use crate::naming::{check_no_rule, choose, has_rule};
 use crate::syntax::{
     built_in_name, check_collation, check_storage, malformed, refuse, required, set_options,
 };
+use crate::{build, constraint, lookup, owner, rows};
 
 pub(crate) const MAX_KEY_COLUMNS: usize = 32;
 
@@ -25,136 +26,141 @@ pub(crate) struct NewIndex<'a> {
     pub options: Vec<String>,
 }
 
-impl Change<'_> {
-    pub async fn create_index(&mut self, statement: &IndexStmt) -> Result<()> {
-        if statement.concurrent {
-            self.forbid_block("CREATE INDEX CONCURRENTLY")?;
-        }
-        let relation = required(&statement.relation)?;
-        refuse(&[(self.relation(relation)?.0 == Kind::MaterializedView, "an index on a materialized view")])?;
-        let table = self.table(self.relation_of(Kind::Table, relation)?)?;
-        self.check_settled(table.id, "CREATE INDEX")?;
-        refuse(&[
-            (statement.where_clause.is_some(), "a partial index"),
-            (!statement.index_including_params.is_empty(), "INCLUDE"),
-            (statement.nulls_not_distinct, "NULLS NOT DISTINCT"),
-        ])?;
-        check_storage(&statement.table_space, &statement.access_method, "btree")?;
-        let columns =
-            statement.index_params.iter().map(|node| key_column(&table, node)).collect::<Result<_>>()?;
-        if let Err(error) = self.check_no_relation(table.schema, &statement.idxname) {
-            return self.skip_or_fail(statement.if_not_exists, error);
-        }
-        let kind = if statement.unique { IndexKind::Unique } else { IndexKind::Plain };
-        let options = set_options(Vec::new(), &statement.options)?;
-        self.add_index(table.id, NewIndex { name: &statement.idxname, kind, columns, options })
-            .await
-            .map(drop)
+pub(crate) async fn create_index(change: &mut SchemaChange<'_>, statement: &IndexStmt) -> Result<()> {
+    if statement.concurrent {
+        change.forbid_block("CREATE INDEX CONCURRENTLY")?;
     }
+    let relation = required(&statement.relation)?;
+    refuse(&[(
+        lookup::owned_relation(change, relation)?.0 == Kind::MaterializedView,
+        "an index on a materialized view",
+    )])?;
+    let table = change.table(lookup::relation_of(change, Kind::Table, relation)?)?;
+    change.check_settled(table.id, "CREATE INDEX")?;
+    refuse(&[
+        (statement.where_clause.is_some(), "a partial index"),
+        (!statement.index_including_params.is_empty(), "INCLUDE"),
+        (statement.nulls_not_distinct, "NULLS NOT DISTINCT"),
+    ])?;
+    check_storage(&statement.table_space, &statement.access_method, "btree")?;
+    let columns =
+        statement.index_params.iter().map(|node| key_column(&table, node)).collect::<Result<_>>()?;
+    if let Err(error) = lookup::check_no_relation(change, table.schema, &statement.idxname) {
+        return change.skip_or_fail(statement.if_not_exists, error);
+    }
+    let kind = if statement.unique { IndexKind::Unique } else { IndexKind::Plain };
+    let options = set_options(Vec::new(), &statement.options)?;
+    add_index(change, table.id, NewIndex { name: &statement.idxname, kind, columns, options }).await.map(drop)
+}
 
-    /// Adds an index and fills it. Returns its id.
-    pub async fn add_index(&mut self, table: Oid, new: NewIndex<'_>) -> Result<Oid> {
-        let table = self.table(table)?;
-        if new.columns.len() > MAX_KEY_COLUMNS {
-            bail!(TOO_MANY_COLUMNS, "cannot use more than {MAX_KEY_COLUMNS} columns in an index");
-        }
-        self.require(table.schema, Privileges::CREATE)?;
-        new.columns.iter().try_for_each(|part| self.check_indexable(&table, part))?;
-        if new.kind == IndexKind::PrimaryKey {
-            check_no_primary_key(&table)?;
-        }
-        let mut index = self.blank_index(new.kind, new.columns).await?;
-        index.options = new.options;
-        index.name = if new.name.is_empty() { self.index_name(&table, &index)? } else { new.name.to_owned() };
-        self.check_no_relation(table.schema, &index.name)?;
-        if index.is_constraint() {
-            check_no_rule(&table, &index.name)?;
-        }
-        let id = index.id;
-        if index.kind != IndexKind::PrimaryKey {
-            match self.take_build(&table, Target::Index(index.clone())).await? {
-                Some(storage) => index.storage = storage,
-                None => self.fill_index(&table, &index).await?,
-            }
-            return self.draft.edit_table(table.id, |table| table.indexes.push(index)).map(|()| id);
-        }
-        // A build does not copy views.
-        if !table.views.is_empty() {
-            self.online = Online::Never;
-        }
-        let built = self.take_build(&table, Target::PrimaryKey(index.clone())).await?;
-        self.set_primary(table.id, index, built).await.map(|()| id)
+/// Adds an index and fills it. Returns its id.
+pub(crate) async fn add_index(change: &mut SchemaChange<'_>, table: Oid, new: NewIndex<'_>) -> Result<Oid> {
+    let table = change.table(table)?;
+    if new.columns.len() > MAX_KEY_COLUMNS {
+        bail!(TOO_MANY_COLUMNS, "cannot use more than {MAX_KEY_COLUMNS} columns in an index");
     }
+    owner::require(change, table.schema, Privileges::CREATE)?;
+    new.columns.iter().try_for_each(|part| check_indexable(change, &table, part))?;
+    if new.kind == IndexKind::PrimaryKey {
+        check_no_primary_key(&table)?;
+    }
+    let mut index = blank_index(change, new.kind, new.columns).await?;
+    index.options = new.options;
+    index.name = if new.name.is_empty() { index_name(change, &table, &index)? } else { new.name.to_owned() };
+    lookup::check_no_relation(change, table.schema, &index.name)?;
+    if index.is_constraint() {
+        check_no_rule(&table, &index.name)?;
+    }
+    let id = index.id;
+    if index.kind != IndexKind::PrimaryKey {
+        match build::take_build(change, &table, Target::Index(index.clone())).await? {
+            Some(storage) => index.storage = storage,
+            None => rows::fill_index(change, &table, &index).await?,
+        }
+        return change.draft_mut().edit_table(table.id, |table| table.indexes.push(index)).map(|()| id);
+    }
+    // A build does not copy views.
+    if !table.views.is_empty() {
+        change.set_online(Online::Never);
+    }
+    let built = build::take_build(change, &table, Target::PrimaryKey(index.clone())).await?;
+    set_primary(change, table.id, index, built).await.map(|()| id)
+}
 
-    /// Replaces the primary index, which changes the keys of all rows. A build may have `built` these already.
-    pub async fn set_primary(&mut self, table: Oid, index: Index, built: Option<Oid>) -> Result<()> {
-        self.online = Online::Never;
-        for part in index.columns.iter().filter(|part| part.column != Table::ROW_ID) {
-            self.set_not_null(table, part.column, "", built.is_none()).await?;
-        }
-        let old = self.table(table)?;
-        self.draft.edit_table(table, |table| table.primary = index)?;
-        match built {
-            Some(storage) => self.draft.move_storage(&old, storage),
-            None => self.rewrite(&old, None).await,
-        }
+/// Replaces the primary index, which changes the keys of all rows. A build may have `built` these already.
+pub(crate) async fn set_primary(
+    change: &mut SchemaChange<'_>,
+    table: Oid,
+    index: Index,
+    built: Option<Oid>,
+) -> Result<()> {
+    change.set_online(Online::Never);
+    for part in index.columns.iter().filter(|part| part.column != Table::ROW_ID) {
+        constraint::set_not_null(change, table, part.column, "", built.is_none()).await?;
     }
+    let old = change.table(table)?;
+    change.draft_mut().edit_table(table, |table| table.primary = index)?;
+    match built {
+        Some(storage) => change.draft_mut().move_storage(&old, storage),
+        None => rows::rewrite(change, &old, None).await,
+    }
+}
 
-    /// Returns the primary index for a table without a primary key.
-    pub async fn row_id_index(&mut self) -> Result<Index> {
-        let part = KeyColumn { column: Table::ROW_ID, direction: Direction::default(), class: None };
-        self.blank_index(IndexKind::RowId, vec![part]).await
-    }
+/// Returns the primary index for a table without a primary key.
+pub(crate) async fn row_id_index(change: &mut SchemaChange<'_>) -> Result<Index> {
+    let part = KeyColumn { column: Table::ROW_ID, direction: Direction::default(), class: None };
+    blank_index(change, IndexKind::RowId, vec![part]).await
+}
 
-    async fn blank_index(&mut self, kind: IndexKind, columns: Vec<KeyColumn>) -> Result<Index> {
-        // The second id is for a constraint, which `USING INDEX` may add later.
-        let id = self.new_ids(2).await?;
-        let (name, options, comment, constraint_comment) = Default::default();
-        Ok(Index { id, storage: id, name, kind, columns, options, comment, constraint_comment })
-    }
+async fn blank_index(
+    change: &mut SchemaChange<'_>,
+    kind: IndexKind,
+    columns: Vec<KeyColumn>,
+) -> Result<Index> {
+    // The second id is for a constraint, which `USING INDEX` may add later.
+    let id = change.new_ids(2).await?;
+    let (name, options, comment, constraint_comment) = Default::default();
+    Ok(Index { id, storage: id, name, kind, columns, options, comment, constraint_comment })
+}
 
-    fn index_name(&self, table: &Table, index: &Index) -> Result<String> {
-        let mut names: Vec<String> = Vec::new();
-        for part in &index.columns {
-            let base = &column(table, part.column)?.name;
-            let numbered = (1..=MAX_KEY_COLUMNS).map(|number| format!("{base}{number}"));
-            names.extend([base.clone()].into_iter().chain(numbered).find(|name| !names.contains(name)));
-        }
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let (names, label) = match index.kind {
-            IndexKind::PrimaryKey => (&[][..], "pkey"),
-            IndexKind::UniqueConstraint => (&names[..], "key"),
-            _ => (&names[..], "idx"),
-        };
-        Ok(choose(&table.name, names, label, |name| {
-            self.draft.relation_in(table.schema, name).is_some()
-                || index.is_constraint() && has_rule(&self.draft, table.schema, name)
-        }))
+fn index_name(change: &SchemaChange<'_>, table: &Table, index: &Index) -> Result<String> {
+    let mut names: Vec<String> = Vec::new();
+    for part in &index.columns {
+        let base = &column(table, part.column)?.name;
+        let numbered = (1..=MAX_KEY_COLUMNS).map(|number| format!("{base}{number}"));
+        names.extend([base.clone()].into_iter().chain(numbered).find(|name| !names.contains(name)));
     }
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let (names, label) = match index.kind {
+        IndexKind::PrimaryKey => (&[][..], "pkey"),
+        IndexKind::UniqueConstraint => (&names[..], "key"),
+        _ => (&names[..], "idx"),
+    };
+    Ok(choose(&table.name, names, label, |name| {
+        change.draft().relation_in(table.schema, name).is_some()
+            || index.is_constraint() && has_rule(change.draft(), table.schema, name)
+    }))
+}
 
-    /// Fails unless the type of a column has an order, and fits its operator class.
-    pub fn check_indexable(&self, table: &Table, part: &KeyColumn) -> Result<()> {
-        let ty = column(table, part.column)?.ty.base();
-        if let Some(class) = part.class {
-            let is_padded = class == OperatorClass::BpcharPatternOps;
-            refuse(&[(
-                is_padded && matches!(ty, Type::TEXT | Type::VARCHAR),
-                "bpchar_pattern_ops on this type",
-            )])?;
-            if if is_padded { ty != Type::BPCHAR } else { !matches!(ty, Type::TEXT | Type::VARCHAR) } {
-                let (class, ty) = (class.name(), self.type_text(ty));
-                bail!(DATATYPE_MISMATCH, "operator class \"{class}\" does not accept data type {ty}");
-            }
+/// Fails unless the type of a column has an order, and fits its operator class.
+pub(crate) fn check_indexable(change: &SchemaChange<'_>, table: &Table, part: &KeyColumn) -> Result<()> {
+    let ty = column(table, part.column)?.ty.base();
+    if let Some(class) = part.class {
+        let is_padded = class == OperatorClass::BpcharPatternOps;
+        refuse(&[(
+            is_padded && matches!(ty, Type::TEXT | Type::VARCHAR),
+            "bpchar_pattern_ops on this type",
+        )])?;
+        if if is_padded { ty != Type::BPCHAR } else { !matches!(ty, Type::TEXT | Type::VARCHAR) } {
+            let (class, ty) = (class.name(), change.type_text(ty));
+            bail!(DATATYPE_MISMATCH, "operator class \"{class}\" does not accept data type {ty}");
         }
-        if !ty.is_ordered() {
-            let ty = self.type_text(ty);
-            bail!(
-                UNDEFINED_OBJECT,
-                "data type {ty} has no default operator class for access method \"btree\""
-            );
-        }
-        Ok(())
     }
+    if !ty.is_ordered() {
+        let ty = change.type_text(ty);
+        bail!(UNDEFINED_OBJECT, "data type {ty} has no default operator class for access method \"btree\"");
+    }
+    Ok(())
 }
 
 pub(crate) fn check_no_primary_key(table: &Table) -> Result<()> {

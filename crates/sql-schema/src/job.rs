@@ -17,15 +17,15 @@ use sql_exec::Runtime;
 use sql_txn::{Database, Hold, Mark, Page, Span, Transaction, conflict, unknown};
 use sql_types::{Budget, Error, Notice, Oid, Result, SqlState, error};
 
-use crate::Request;
 use crate::build::Online;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::draft::Draft;
 use crate::mutant::{Mutant, planted};
 use crate::rows::Scan;
 use crate::scope::Scope;
 use crate::statement::execute;
 use crate::syntax::malformed;
+use crate::{Request, build};
 
 /// The most rows of a step. After a conflict it takes fewer.
 const MAX_ROWS: usize = 2000;
@@ -193,10 +193,10 @@ impl Job {
                 ));
             }
             (Progress::Running { rest }, Some((table, build))) => {
-                let mut change = Change::new(Request::default(), runtime, notices);
+                let mut change = SchemaChange::new(Request::default(), runtime, notices);
                 match self.step(&mut change, table, build, rest).await {
                     Ok(Some(next)) => {
-                        return self.commit(next, change.transaction).await.map(|()| Round::Again);
+                        return self.commit(next, change.transaction()).await.map(|()| Round::Again);
                     }
                     Ok(None) => {}
                     Err(error) if error.state.is_transient() || is_too_large(&error) => return Err(error),
@@ -214,10 +214,10 @@ impl Job {
         runtime.transaction.roll_back_to(mark);
 
         let request = Request { node, text: &self.statement.text, ..Request::default() };
-        let mut change = Change::new(request, runtime, notices);
-        change.online = Online::Always { filled };
+        let mut change = SchemaChange::new(request, runtime, notices);
+        change.set_online(Online::Always { filled });
         let result = execute(&mut change).await;
-        let Online::Wanted(table, target) = change.online else {
+        let Online::Wanted(table, target) = change.take_online() else {
             return self.publish(result?, runtime.transaction).await;
         };
         if let Some((.., error)) = failure.filter(|(id, failed, _)| *id == table && failed.is_like(&target)) {
@@ -259,7 +259,7 @@ impl Job {
     /// Does the work for the next rows, and returns the progress. With `None`, the build has to start over.
     async fn step(
         &mut self,
-        change: &mut Change<'_>,
+        change: &mut SchemaChange<'_>,
         table: &Arc<Table>,
         build: &Build,
         rest: Option<Range<Vec<u8>>>,
@@ -267,10 +267,10 @@ impl Job {
         let all = Span::prefix(keys::index_prefix(table, &table.primary));
         let rest = rest.map(|rest| Span { start: rest.start.into(), end: rest.end.into() });
         let is_grouped = match &build.target {
-            Target::View(view) => sql_bind::view_rules(view, build.id(), change.session)?.is_grouped,
+            Target::View(view) => sql_bind::view_rules(view, build.id(), change.session())?.is_grouped,
             _ => false,
         };
-        let transaction = &mut *change.transaction;
+        let transaction = change.transaction();
         let page = match (rest, &build.target) {
             (rest, _) if is_grouped => {
                 match self.original_rows(build, rest.unwrap_or(all), transaction).await? {
@@ -288,7 +288,7 @@ impl Job {
             (Some(rest), _) => transaction.peek(rest, false, self.rows, None).await?,
         };
         let scan = Scan::new(change, table).of_page(page.rows)?;
-        change.build_rows(table, build, scan).await?;
+        build::build_rows(change, table, build, scan).await?;
         let running = |rest: Span| Progress::Running { rest: Some(rest.start.to_vec()..rest.end.to_vec()) };
         Ok(Some(page.rest.map_or(Progress::Filled, running)))
     }

@@ -6,9 +6,9 @@ use sql_exec::Runtime;
 use sql_txn::Load;
 use sql_types::Result;
 
-use crate::Request;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::rows::Scan;
+use crate::{Request, foreign_key};
 
 /// Returns false if the table has changed since the load began, or has got rows.
 pub async fn adopt_load(load: &Arc<Load>, runtime: &mut Runtime<'_>) -> Result<bool> {
@@ -16,12 +16,13 @@ pub async fn adopt_load(load: &Arc<Load>, runtime: &mut Runtime<'_>) -> Result<b
         return Ok(false);
     }
     let (table, mut notices) = (load.table(), Vec::new());
-    let mut change = Change::new(Request::default(), runtime, &mut notices);
-    change.draft.move_storage(&*change.table(table.id)?, table.primary.storage)?;
-    change.draft.flush(change.transaction)?;
-    let _hold = change.transaction.hold().await?;
+    let change = &mut SchemaChange::new(Request::default(), runtime, &mut notices);
+    let old = change.table(table.id)?;
+    change.draft_mut().move_storage(&old, table.primary.storage)?;
+    change.flush()?;
+    let _hold = change.transaction().hold().await?;
     for key in &table.foreign_keys {
-        change.test_foreign_key(table, key, Scan::new(&change, table).untested()).await?;
+        foreign_key::test_foreign_key(change, table, key, Scan::new(change, table).untested()).await?;
     }
     Ok(true)
 }

@@ -13,8 +13,9 @@ use sql_txn::{Mark, Page, Span, Transaction};
 use sql_types::text::{self, quote_identifier};
 use sql_types::{Context, Error, Reservation, Result, SqlState, Value, error};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::column::column;
+use crate::constraint;
 use crate::scope::Scope;
 
 /// How many keys are read at once.
@@ -34,11 +35,11 @@ pub(crate) struct Scan<'t> {
 
 impl<'t> Scan<'t> {
     /// Reads whole rows.
-    pub fn new(change: &Change<'_>, table: &'t Table) -> Self {
-        let has_rows = change.new_table != Some(table.id);
+    pub fn new(change: &SchemaChange<'_>, table: &'t Table) -> Self {
+        let has_rows = change.new_table() != Some(table.id);
         let rest = has_rows.then(|| Span::prefix(keys::index_prefix(table, &table.primary)));
         let (columns, names, memory) =
-            (table.row_columns().collect(), change.scope().names, change.budget.reserve());
+            (table.row_columns().collect(), change.scope().names, change.budget().reserve());
         Self { table, columns, names, page: Vec::new().into_iter(), rest, is_tested: true, memory }
     }
 
@@ -92,7 +93,7 @@ pub(crate) struct Loader<'a> {
 }
 
 impl<'a> Loader<'a> {
-    pub fn new(change: &Change<'a>, table: Arc<Table>) -> Result<Self> {
+    pub fn new(change: &SchemaChange<'a>, table: Arc<Table>) -> Result<Self> {
         let scope = change.scope();
         Ok(Self { views: sql_bind::views_of(&table, &scope)?, table, scope, unique: BTreeSet::new() })
     }
@@ -115,60 +116,71 @@ impl<'a> Loader<'a> {
     }
 }
 
-impl Change<'_> {
-    pub async fn fill_index(&mut self, table: &Arc<Table>, index: &Index) -> Result<()> {
-        let (mut scan, mut loader) = (Scan::new(self, table), Loader::new(self, table.clone())?);
-        while let Some(row) = scan.next(self.transaction).await? {
-            loader.add_entry(self.transaction, index, &row)?;
-        }
-        Ok(())
+pub(crate) async fn fill_index(
+    change: &mut SchemaChange<'_>,
+    table: &Arc<Table>,
+    index: &Index,
+) -> Result<()> {
+    let (mut scan, mut loader) = (Scan::new(change, table), Loader::new(change, table.clone())?);
+    while let Some(row) = scan.next(change.transaction()).await? {
+        loader.add_entry(change.transaction(), index, &row)?;
     }
+    Ok(())
+}
 
-    pub async fn fill_view(&mut self, view: &ViewRules, mut scan: Scan<'_>) -> Result<()> {
-        let scope = self.scope();
-        while let Some(row) = scan.next(self.transaction).await? {
-            maintain_view(view, [None, Some(&row)], self.transaction, &scope).map_err(with_advice)?;
-        }
-        Ok(())
+pub(crate) async fn fill_view(
+    change: &mut SchemaChange<'_>,
+    view: &ViewRules,
+    mut scan: Scan<'_>,
+) -> Result<()> {
+    let scope = change.scope();
+    while let Some(row) = scan.next(change.transaction()).await? {
+        maintain_view(view, [None, Some(&row)], change.transaction(), &scope).map_err(with_advice)?;
     }
+    Ok(())
+}
 
-    /// Copies the rows that `old` describes to new storage, as the draft describes them. Both have the same columns.
-    /// One of these may get the value of an expression for the old row.
-    pub async fn rewrite(&mut self, old: &Table, computed: Option<(ColumnId, &Expr)>) -> Result<()> {
-        if self.new_table == Some(old.id) {
-            return Ok(());
-        }
-        self.replace_storage(old).await?;
-        // The expression may use a sequence that this statement has created.
-        self.draft.flush(self.transaction)?;
-        let (new, scope) = (self.table(old.id)?, self.scope());
-        let (mut scan, mut loader) = (Scan::new(self, old), Loader::new(self, new.clone())?);
-        while let Some(mut row) = scan.next(self.transaction).await? {
-            if let Some((id, expr)) = computed {
-                let value = self.evaluate(expr, &row, &scope).await?;
-                let column = column(&new, id)?;
-                if column.not_null && value.is_null() {
-                    return Err(self.null_violation(&new, column)?);
-                }
-                let place = new.position(id).and_then(|at| row.get_mut(at));
-                *place.ok_or_else(|| Error::internal("a row lacks a column"))? = value;
+/// Copies the rows that `old` describes to new storage, as the draft describes them. Both have the same columns.
+/// One of these may get the value of an expression for the old row.
+pub(crate) async fn rewrite(
+    change: &mut SchemaChange<'_>,
+    old: &Table,
+    computed: Option<(ColumnId, &Expr)>,
+) -> Result<()> {
+    if change.new_table() == Some(old.id) {
+        return Ok(());
+    }
+    replace_storage(change, old).await?;
+    // The expression may use a sequence that this statement has created.
+    change.flush()?;
+    let (new, scope) = (change.table(old.id)?, change.scope());
+    let (mut scan, mut loader) = (Scan::new(change, old), Loader::new(change, new.clone())?);
+    while let Some(mut row) = scan.next(change.transaction()).await? {
+        if let Some((id, expr)) = computed {
+            let value = change.evaluate(expr, &row, &scope).await?;
+            let column = column(&new, id)?;
+            if column.not_null && value.is_null() {
+                return Err(constraint::null_violation(change, &new, column)?);
             }
-            row.truncate(new.columns.len());
-            if new.has_row_id() {
-                row.push(Value::Int(self.transaction.new_row_id().await?));
-            }
-            loader.add_row(self.transaction, &row)?;
+            let place = new.position(id).and_then(|at| row.get_mut(at));
+            *place.ok_or_else(|| Error::internal("a row lacks a column"))? = value;
         }
-        Ok(())
+        row.truncate(new.columns.len());
+        if new.has_row_id() {
+            row.push(Value::Int(change.transaction().new_row_id().await?));
+        }
+        loader.add_row(change.transaction(), &row)?;
     }
+    Ok(())
+}
 
-    /// Gives all indexes and views of a table new, empty storage, and discards that of its descriptor `old`.
-    pub async fn replace_storage(&mut self, old: &Table) -> Result<()> {
-        let first = self.new_ids(self.draft.table(old.id)?.storage_count()).await?;
-        self.draft.move_storage(old, first)?;
-        self.draft
-            .edit_table(old.id, |table| table.columns.iter_mut().for_each(|column| column.missing = None))
-    }
+/// Gives all indexes and views of a table new, empty storage, and discards that of its descriptor `old`.
+pub(crate) async fn replace_storage(change: &mut SchemaChange<'_>, old: &Table) -> Result<()> {
+    let first = change.new_ids(change.draft().table(old.id)?.storage_count()).await?;
+    change.draft_mut().move_storage(old, first)?;
+    change
+        .draft_mut()
+        .edit_table(old.id, |table| table.columns.iter_mut().for_each(|column| column.missing = None))
 }
 
 /// Returns the error for a new unique index in which two rows have the same key. This is one of them.

@@ -5,11 +5,14 @@ use pg_query::protobuf::{Node, ObjectType};
 use sql_exec::Runtime;
 use sql_types::{Error, Notice, Result};
 
-use crate::Request;
 use crate::build::Online;
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::create::into_clause;
 use crate::syntax::keyword;
+use crate::{
+    Request, alter, comment, create, drop, enums, grant, index, lookup, materialized, owner, rename, role,
+    sequence, truncate, view,
+};
 
 /// Returns whether a statement is for [`run`]. That includes `SELECT INTO`, and the changes that it refuses.
 #[must_use]
@@ -62,54 +65,60 @@ pub async fn run(
     runtime: &mut Runtime<'_>,
     notices: &mut Vec<Notice>,
 ) -> Result<Outcome> {
-    let mut change = Change::new(request, runtime, notices);
+    let change = &mut SchemaChange::new(request, runtime, notices);
     if request.may_build() {
-        change.online = Online::IfLarge;
+        change.set_online(Online::IfLarge);
     }
-    let result = execute(&mut change).await;
-    match change.online {
-        Online::Wanted(table, _) => {
-            Ok(Outcome::NeedsJob { is_temporary: change.is_temporary(change.draft.table(table)?.schema) })
-        }
+    let result = execute(change).await;
+    match change.take_online() {
+        Online::Wanted(table, _) => Ok(Outcome::NeedsJob {
+            is_temporary: lookup::is_temporary(change, change.draft().table(table)?.schema),
+        }),
         _ => result.map(Outcome::Done),
     }
 }
 
 /// Runs the statement of a change, and returns its command tag.
-pub(crate) async fn execute(change: &mut Change<'_>) -> Result<String> {
-    let tag = dispatch(change, change.request.node).await?;
-    change.draft.flush(change.transaction).map(|()| tag)
+pub(crate) async fn execute(change: &mut SchemaChange<'_>) -> Result<String> {
+    let tag = dispatch(change, change.request().node).await?;
+    change.flush().map(|()| tag)
 }
 
-async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
+async fn dispatch(change: &mut SchemaChange<'_>, node: &Node) -> Result<String> {
     let tag = |verb: &str, object| format!("{verb} {}", keyword(object));
     let (done, tag) = match &node.node {
-        Some(N::SelectStmt(select)) => return change.select_into(select).await,
+        Some(N::SelectStmt(select)) => return create::select_into(change, select).await,
         Some(N::CreateTableAsStmt(it)) if it.objtype() == ObjectType::ObjectMatview => {
-            (change.create_materialized_view(it).await, tag("CREATE", it.objtype()))
+            (materialized::create_materialized_view(change, it).await, tag("CREATE", it.objtype()))
         }
-        Some(N::RefreshMatViewStmt(it)) => (change.refresh(it), tag("REFRESH", ObjectType::ObjectMatview)),
-        Some(N::CreateTableAsStmt(it)) => return change.create_table_as(it).await,
-        Some(N::CreateStmt(it)) => (change.create_table(it).await, "CREATE TABLE".into()),
-        Some(N::AlterTableStmt(it)) => (change.alter_table(it).await, tag("ALTER", it.objtype())),
-        Some(N::IndexStmt(it)) => (change.create_index(it).await, "CREATE INDEX".into()),
-        Some(N::ViewStmt(it)) => (change.create_view(it).await, "CREATE VIEW".into()),
-        Some(N::CreateSeqStmt(it)) => (change.create_sequence(it).await, "CREATE SEQUENCE".into()),
-        Some(N::AlterSeqStmt(it)) => (change.alter_sequence(it).await, "ALTER SEQUENCE".into()),
-        Some(N::CreateEnumStmt(it)) => (change.create_enum(it).await, "CREATE TYPE".into()),
-        Some(N::AlterEnumStmt(it)) => (change.alter_enum(it), "ALTER TYPE".into()),
-        Some(N::CreateSchemaStmt(it)) => (change.create_schema(it).await, "CREATE SCHEMA".into()),
-        Some(N::CommentStmt(it)) => (change.comment(it), "COMMENT".into()),
-        Some(N::DropStmt(it)) => (change.drop_objects(it).await, tag("DROP", it.remove_type())),
-        Some(N::TruncateStmt(it)) => (change.truncate(it).await, "TRUNCATE TABLE".into()),
-        Some(N::AlterObjectSchemaStmt(it)) => (change.set_schema(it), tag("ALTER", it.object_type())),
-        Some(N::AlterOwnerStmt(it)) => (change.set_owner(it), tag("ALTER", it.object_type())),
-        Some(N::CreateRoleStmt(it)) => (change.create_role(it).await, "CREATE ROLE".into()),
-        Some(N::AlterRoleStmt(it)) => (change.alter_role(it), "ALTER ROLE".into()),
-        Some(N::DropRoleStmt(it)) => (change.drop_roles(it), "DROP ROLE".into()),
-        Some(N::GrantStmt(it)) => (change.grant(it), if it.is_grant { "GRANT" } else { "REVOKE" }.into()),
+        Some(N::RefreshMatViewStmt(it)) => {
+            (materialized::refresh(change, it), tag("REFRESH", ObjectType::ObjectMatview))
+        }
+        Some(N::CreateTableAsStmt(it)) => return create::create_table_as(change, it).await,
+        Some(N::CreateStmt(it)) => (create::create_table(change, it).await, "CREATE TABLE".into()),
+        Some(N::AlterTableStmt(it)) => (alter::alter_table(change, it).await, tag("ALTER", it.objtype())),
+        Some(N::IndexStmt(it)) => (index::create_index(change, it).await, "CREATE INDEX".into()),
+        Some(N::ViewStmt(it)) => (view::create_view(change, it).await, "CREATE VIEW".into()),
+        Some(N::CreateSeqStmt(it)) => (sequence::create_sequence(change, it).await, "CREATE SEQUENCE".into()),
+        Some(N::AlterSeqStmt(it)) => (sequence::alter_sequence(change, it).await, "ALTER SEQUENCE".into()),
+        Some(N::CreateEnumStmt(it)) => (enums::create_enum(change, it).await, "CREATE TYPE".into()),
+        Some(N::AlterEnumStmt(it)) => (enums::alter_enum(change, it), "ALTER TYPE".into()),
+        Some(N::CreateSchemaStmt(it)) => (lookup::create_schema(change, it).await, "CREATE SCHEMA".into()),
+        Some(N::CommentStmt(it)) => (comment::comment(change, it), "COMMENT".into()),
+        Some(N::DropStmt(it)) => (drop::drop_objects(change, it).await, tag("DROP", it.remove_type())),
+        Some(N::TruncateStmt(it)) => (truncate::truncate(change, it).await, "TRUNCATE TABLE".into()),
+        Some(N::AlterObjectSchemaStmt(it)) => {
+            (rename::set_schema(change, it), tag("ALTER", it.object_type()))
+        }
+        Some(N::AlterOwnerStmt(it)) => (owner::set_owner(change, it), tag("ALTER", it.object_type())),
+        Some(N::CreateRoleStmt(it)) => (role::create_role(change, it).await, "CREATE ROLE".into()),
+        Some(N::AlterRoleStmt(it)) => (role::alter_role(change, it), "ALTER ROLE".into()),
+        Some(N::DropRoleStmt(it)) => (role::drop_roles(change, it), "DROP ROLE".into()),
+        Some(N::GrantStmt(it)) => {
+            (grant::grant(change, it), if it.is_grant { "GRANT" } else { "REVOKE" }.into())
+        }
         Some(N::GrantRoleStmt(it)) => {
-            (change.grant_roles(it), if it.is_grant { "GRANT ROLE" } else { "REVOKE ROLE" }.into())
+            (role::grant_roles(change, it), if it.is_grant { "GRANT ROLE" } else { "REVOKE ROLE" }.into())
         }
         Some(N::RenameStmt(it)) => {
             let object = match it.rename_type() {
@@ -117,7 +126,7 @@ async fn dispatch(change: &mut Change<'_>, node: &Node) -> Result<String> {
                 ObjectType::ObjectTabconstraint => ObjectType::ObjectTable,
                 other => other,
             };
-            (change.rename(it), tag("ALTER", object))
+            (rename::rename(change, it), tag("ALTER", object))
         }
         other => {
             return Err(Error::unsupported(other.as_ref().and_then(refused).unwrap_or("this statement")));

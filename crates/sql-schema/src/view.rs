@@ -6,84 +6,84 @@ use pg_query::protobuf::{Node, RangeVar, Token, ViewCheckOption, ViewStmt};
 use sql_catalog::{Kind, Object, Privileges, View, ViewColumn};
 use sql_types::{Error, Result, bail};
 
-use crate::change::Change;
+use crate::change::SchemaChange;
 use crate::column::{check_column_type, check_result_type};
 use crate::lookup::{place, wrong_kind};
 use crate::syntax::{malformed, refuse, required, strings};
+use crate::{lookup, owner};
 
-impl Change<'_> {
-    pub async fn create_view(&mut self, statement: &ViewStmt) -> Result<()> {
-        refuse(&[
-            (statement.with_check_option() != ViewCheckOption::NoCheckOption, "WITH CHECK OPTION"),
-            (!statement.options.is_empty(), "an option of a view"),
-        ])?;
-        let mut relation: RangeVar = required(&statement.view)?.clone();
-        if relation.relpersistence == "u" {
-            bail!(SYNTAX_ERROR, "views cannot be unlogged because they do not have storage");
-        }
-        let mut view = self.define_view(required(&statement.query)?, &statement.aliases)?;
-        let is_temporary = |id| place(&self.draft, id).is_ok_and(|(schema, _)| self.is_temporary(schema));
-        if relation.relpersistence != "t" && view.sources.iter().any(|source| is_temporary(source.id)) {
-            "t".clone_into(&mut relation.relpersistence);
-            self.notice(format!("view \"{}\" will be a temporary view", relation.relname), None);
-        }
-        let (schema, name) = (self.schema_for(&relation).await?, relation.relname);
-        let (id, comment, access) = match self.draft.relation_in(schema, &name).filter(|_| statement.replace)
-        {
-            Some((Kind::View, id)) => {
-                self.require_owner(id)?;
-                let old = self.draft.view(id)?;
-                self.inherit_columns(&old.columns, &mut view.columns)?;
-                (id, old.comment.clone(), old.access.clone())
-            }
-            Some(_) => return Err(wrong_kind(&name, Kind::View)),
-            None => {
-                self.is_free(schema, &name, false)?;
-                (self.new_ids(1).await?, None, self.new_access())
-            }
-        };
-        self.draft.put(Object::View(Arc::new(View { id, schema, name, comment, access, ..view })));
-        Ok(())
+pub(crate) async fn create_view(change: &mut SchemaChange<'_>, statement: &ViewStmt) -> Result<()> {
+    refuse(&[
+        (statement.with_check_option() != ViewCheckOption::NoCheckOption, "WITH CHECK OPTION"),
+        (!statement.options.is_empty(), "an option of a view"),
+    ])?;
+    let mut relation: RangeVar = required(&statement.view)?.clone();
+    if relation.relpersistence == "u" {
+        bail!(SYNTAX_ERROR, "views cannot be unlogged because they do not have storage");
     }
+    let mut view = define_view(change, required(&statement.query)?, &statement.aliases)?;
+    let is_temporary =
+        |id| place(change.draft(), id).is_ok_and(|(schema, _)| lookup::is_temporary(change, schema));
+    if relation.relpersistence != "t" && view.sources.iter().any(|source| is_temporary(source.id)) {
+        "t".clone_into(&mut relation.relpersistence);
+        change.notice(format!("view \"{}\" will be a temporary view", relation.relname), None);
+    }
+    let (schema, name) = (lookup::schema_for(change, &relation).await?, relation.relname);
+    let (id, comment, access) = match change.draft().relation_in(schema, &name).filter(|_| statement.replace)
+    {
+        Some((Kind::View, id)) => {
+            owner::require_owner(change, id)?;
+            let old = change.draft().view(id)?;
+            inherit_columns(change, &old.columns, &mut view.columns)?;
+            (id, old.comment.clone(), old.access.clone())
+        }
+        Some(_) => return Err(wrong_kind(&name, Kind::View)),
+        None => {
+            lookup::is_free(change, schema, &name, false)?;
+            (change.new_ids(1).await?, None, owner::new_access(change))
+        }
+    };
+    change.draft_mut().put(Object::View(Arc::new(View { id, schema, name, comment, access, ..view })));
+    Ok(())
+}
 
-    /// Returns the view of the statement, which still lacks its id, its schema and its name.
-    pub fn define_view(&self, query: &Node, aliases: &[Node]) -> Result<View> {
-        let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
-            sql_bind::view(query, &self.scope())?;
-        name_columns(&mut columns, &strings(aliases)?)?;
-        sources
-            .iter()
-            .try_for_each(|source| self.require(place(&self.draft, source.id)?.0, Privileges::USAGE))?;
-        let (query, access) = (query_text(self.request.text)?.to_owned(), self.new_access());
-        let (id, schema, name, table, comment) = Default::default();
-        Ok(View { id, schema, name, columns, query, sources, types, literals, keys, table, comment, access })
-    }
+/// Returns the view of the statement, which still lacks its id, its schema and its name.
+pub(crate) fn define_view(change: &SchemaChange<'_>, query: &Node, aliases: &[Node]) -> Result<View> {
+    let sql_bind::ViewQuery { mut columns, sources, types, keys, literals } =
+        sql_bind::view(query, &change.scope())?;
+    name_columns(&mut columns, &strings(aliases)?)?;
+    sources.iter().try_for_each(|source| {
+        owner::require(change, place(change.draft(), source.id)?.0, Privileges::USAGE)
+    })?;
+    let (query, access) = (query_text(change.request().text)?.to_owned(), owner::new_access(change));
+    let (id, schema, name, table, comment) = Default::default();
+    Ok(View { id, schema, name, columns, query, sources, types, literals, keys, table, comment, access })
+}
 
-    /// Checks that a view that is replaced keeps its columns, and copies their comments.
-    fn inherit_columns(&self, old: &[ViewColumn], new: &mut [ViewColumn]) -> Result<()> {
-        if new.len() < old.len() {
-            bail!(INVALID_TABLE_DEFINITION, "cannot drop columns from view");
-        }
-        for (old, new) in old.iter().zip(new) {
-            let name = &old.name;
-            if *name != new.name {
-                bail!(
-                    INVALID_TABLE_DEFINITION,
-                    "cannot change name of view column \"{name}\" to \"{}\"",
-                    new.name
-                );
-            }
-            if old.ty != new.ty {
-                let [from, to] = [old.ty, new.ty].map(|ty| ty.describe(&self.scope().names));
-                bail!(
-                    INVALID_TABLE_DEFINITION,
-                    "cannot change data type of view column \"{name}\" from {from} to {to}"
-                );
-            }
-            new.comment.clone_from(&old.comment);
-        }
-        Ok(())
+/// Checks that a view that is replaced keeps its columns, and copies their comments.
+fn inherit_columns(change: &SchemaChange<'_>, old: &[ViewColumn], new: &mut [ViewColumn]) -> Result<()> {
+    if new.len() < old.len() {
+        bail!(INVALID_TABLE_DEFINITION, "cannot drop columns from view");
     }
+    for (old, new) in old.iter().zip(new) {
+        let name = &old.name;
+        if *name != new.name {
+            bail!(
+                INVALID_TABLE_DEFINITION,
+                "cannot change name of view column \"{name}\" to \"{}\"",
+                new.name
+            );
+        }
+        if old.ty != new.ty {
+            let [from, to] = [old.ty, new.ty].map(|ty| ty.describe(&change.scope().names));
+            bail!(
+                INVALID_TABLE_DEFINITION,
+                "cannot change data type of view column \"{name}\" from {from} to {to}"
+            );
+        }
+        new.comment.clone_from(&old.comment);
+    }
+    Ok(())
 }
 
 fn name_columns(columns: &mut [ViewColumn], names: &[&str]) -> Result<()> {
