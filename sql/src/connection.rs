@@ -49,7 +49,7 @@ pub struct Shared {
 
 /// Answers a cancel request, or starts a session and waits for its end.
 pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
-    // Without this, answers are only slower.
+    // Without this, responses are only slower.
     let _ = socket.set_nodelay(true);
     // A client whose machine is gone would otherwise keep its place, its temporary tables and its memory for good.
     let probes = TcpKeepalive::new().with_time(PROBE).with_interval(PROBE);

@@ -1,4 +1,4 @@
-//! Sends a session's answers, and watches for reasons to stop its statement.
+//! Sends a session's responses, and watches for reasons to stop its statement.
 
 use std::pin::Pin;
 use std::sync::atomic::Ordering::SeqCst;
@@ -66,7 +66,7 @@ impl Link {
         if watch.deadline.take_if(|deadline| *deadline <= now).is_some() {
             return Some(error!(QUERY_CANCELED, "canceling statement due to statement timeout"));
         }
-        // A client may send a quick statement and leave without waiting for the answer.
+        // A client may send a quick statement and leave without waiting for the response.
         (now >= watch.started + CHECK_PERIOD && self.socket.is_closed()).then(disconnected)
     }
 }

@@ -3,6 +3,7 @@
 mod admin;
 mod args;
 mod authentication;
+mod catalog_guard;
 mod connection;
 mod failure;
 mod handshake;
@@ -14,7 +15,6 @@ mod server;
 mod socket;
 mod store;
 mod throttle;
-mod witness;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;

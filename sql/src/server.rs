@@ -57,7 +57,7 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
         io::ErrorKind::AddrInUse => Failure::PortTaken(args.listen),
         _ => Failure::Listen(args.listen, error),
     })?;
-    // The other half is for the program, the catalog, the plans, answers of the store, and what the allocator holds back.
+    // The other half is for the program, the catalog, the plans, responses of the store, and what the allocator holds back.
     let budget = Budget::new(args.memory_bytes / 2);
     let metrics = Arc::new(Metrics::new(budget.clone(), args.memory_bytes / 2, args.connections as usize));
     if let Some(address) = args.http_listen {

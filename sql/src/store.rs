@@ -17,8 +17,8 @@ use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
+use crate::catalog_guard::{CatalogGuard, Version};
 use crate::throttle::{Extent, Throttle};
-use crate::witness::{Version, Witness};
 
 /// By default, most claims have expired after this time, so there is little point in releasing them later.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ pub struct ClusterStore {
     /// How many operations a write may have. Nodes only tell their limit when a write exceeds it.
     operations: AtomicUsize,
     throttle: Throttle,
-    pub witness: Witness,
+    pub catalog_guard: CatalogGuard,
 }
 
 impl ClusterStore {
@@ -46,14 +46,14 @@ impl ClusterStore {
             client,
             operations: Limits::default().operations.into(),
             throttle: Throttle::default(),
-            witness: Witness::default(),
+            catalog_guard: CatalogGuard::default(),
         }
     }
 
     /// Waits until the data or the whole cluster has been replaced.
     pub async fn replaced(&self) {
         tokio::select! {
-            () = self.witness.wait() => {}
+            () = self.catalog_guard.wait() => {}
             () = self.client.cluster_replaced() => {}
         }
     }
@@ -77,22 +77,22 @@ impl ClusterStore {
     async fn page(&self, scan: Scan, span: Span, reverse: bool, at: Option<u64>) -> Result<(Page, Moment)> {
         let scan = if reverse { scan.reverse() } else { scan };
         let client = self.reading(at);
-        let answer = self.throttle.read(
+        let response = self.throttle.read(
             &span.start,
             Extent::Page,
             || client.scan(&scan),
             |page| page.rows.iter().map(|row| row.key.len() + row.value.len()).sum(),
         );
-        let answer = answer.await.map_err(sql_error)?;
-        self.witness.check()?;
-        let rest = answer.resume.map(|resume| match reverse {
+        let response = response.await.map_err(sql_error)?;
+        self.catalog_guard.check()?;
+        let rest = response.resume.map(|resume| match reverse {
             true => Span { end: resume, ..span },
             false => Span { start: resume, ..span },
         });
-        let rows = answer.rows.into_iter().map(|row| (row.key, row.value)).collect();
+        let rows = response.rows.into_iter().map(|row| (row.key, row.value)).collect();
         Ok((
             Page { rows, rest: rest.filter(|rest| rest.start < rest.end) },
-            Moment { timestamp: answer.timestamp, barrier: answer.barrier },
+            Moment { timestamp: response.timestamp, barrier: response.barrier },
         ))
     }
 }
@@ -112,26 +112,29 @@ impl Store for ClusterStore {
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
         Box::pin(async move {
-            let earlier = (at.is_none() && key == keys::VERSION).then(|| self.witness.latest());
+            let earlier = (at.is_none() && key == keys::VERSION).then(|| self.catalog_guard.latest());
             let is_birth = key == keys::BIRTH;
             let client = self.reading(at);
-            let answer = self.throttle.read(
+            let response = self.throttle.read(
                 &key,
                 Extent::Key,
                 || client.get(key.clone()),
                 |found| found.value.as_ref().map_or(0, |found| found.value.len()),
             );
-            let answer = answer.await.map_err(sql_error)?;
-            let (value, written) = answer.value.map(|found| (found.value, found.version)).unzip();
+            let response = response.await.map_err(sql_error)?;
+            let (value, written) = response.value.map(|found| (found.value, found.version)).unzip();
             if let Some(earlier) = earlier {
-                self.witness.saw(&earlier, Version { value: value.clone(), written });
+                self.catalog_guard.saw(&earlier, Version { value: value.clone(), written });
             }
-            written.filter(|_| is_birth).into_iter().for_each(|written| self.witness.saw_birth(written));
-            self.witness.check()?;
+            written
+                .filter(|_| is_birth)
+                .into_iter()
+                .for_each(|written| self.catalog_guard.saw_birth(written));
+            self.catalog_guard.check()?;
             Ok(Read {
                 value,
                 written,
-                moment: Moment { timestamp: answer.timestamp, barrier: answer.barrier },
+                moment: Moment { timestamp: response.timestamp, barrier: response.barrier },
             })
         })
     }
@@ -161,16 +164,16 @@ impl Store for ClusterStore {
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
         let write = to_write(conditions, changes, frees_space);
         Box::pin(async move {
-            self.witness.check()?;
+            self.catalog_guard.check()?;
             match self.client.commit(priority.map(to_client), write).await {
-                Ok(answer) => {
-                    if let (Some(value), None) = (version, &answer.failure) {
-                        self.witness.saw(&Version::default(), Version { value, written: None });
+                Ok(response) => {
+                    if let (Some(value), None) = (version, &response.failure) {
+                        self.catalog_guard.saw(&Version::default(), Version { value, written: None });
                         if is_birth {
-                            self.witness.saw_birth(answer.timestamp);
+                            self.catalog_guard.saw_birth(response.timestamp);
                         }
                     }
-                    Ok(outcome(&answer))
+                    Ok(outcome(&response))
                 }
                 Err(kvcluster::Error::TooLarge { what, limit, .. }) if COUNTS.contains(&&*what) => {
                     self.learn_limit(limit, count)
@@ -188,7 +191,7 @@ impl Store for ClusterStore {
     fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
         let write = to_write(write.conditions, write.changes, write.frees_space);
         Box::pin(async move {
-            self.witness.check()?;
+            self.catalog_guard.check()?;
             let response = self.client.write_idempotent(write).await.map_err(sql_error)?;
             Ok(match response.failure {
                 None => Swap::Applied(response.timestamp),
@@ -203,7 +206,7 @@ impl Store for ClusterStore {
     fn settle(&self, write: String) -> BoxFuture<'_, Result<Outcome>> {
         Box::pin(async move {
             match self.client.settle(write.parse().map_err(sql_error)?).await {
-                Ok(Some(answer)) => Ok(outcome(&answer)),
+                Ok(Some(response)) => Ok(outcome(&response)),
                 Ok(None) | Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
                 Err(kvcluster::Error::SessionExpired | kvcluster::Error::AlreadyAcknowledged) => {
                     Ok(Outcome::Unknown(None))
@@ -236,9 +239,9 @@ impl Store for ClusterStore {
     ) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
         Box::pin(async move {
             let end = (!span.is_key()).then(|| span.end.clone());
-            let answer =
+            let response =
                 self.client.claim(to_client(priority), span.start, end, shared).await.map_err(sql_error)?;
-            Ok((answer.timestamp, answer.resume.map(|start| Span { start, end: span.end })))
+            Ok((response.timestamp, response.resume.map(|start| Span { start, end: span.end })))
         })
     }
 
@@ -284,8 +287,8 @@ fn to_client(Priority { age, id }: Priority) -> kvcluster::Priority {
     kvcluster::Priority { age, id }
 }
 
-fn outcome(answer: &WriteResponse) -> Outcome {
-    if answer.failure.is_some() { Outcome::Rejected } else { Outcome::Applied(answer.timestamp) }
+fn outcome(response: &WriteResponse) -> Outcome {
+    if response.failure.is_some() { Outcome::Rejected } else { Outcome::Applied(response.timestamp) }
 }
 
 /// Converts the error of a call that has changed nothing. Its class is never 08 or 57, after which pools close the

@@ -1,6 +1,6 @@
 //! Limits the bytes that the gateway's reads have asked for and not yet got.
 //!
-//! A node keeps few unread answers, and refuses further reads as busy. The size of an answer is not known before it
+//! A node keeps few unread responses, and refuses further reads as busy. The size of a response is not known before it
 //! arrives, so a read is expected to be like the last ones of its index.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,19 +13,19 @@ use sql_catalog::keys;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 use tokio::time::{sleep, timeout};
 
-/// How many bytes may be expected at once. A node with 256 MiB keeps this many unread answers.
-const ROOM_BYTES: usize = 6 << 20;
-/// How many of them one index may take, so that one whose range is unavailable leaves room for the others.
-const INDEX_ROOM_BYTES: usize = 4 << 20;
-/// Answers up to this size need no room, in bytes.
+/// The memory budget: how many bytes may be expected at once. A node with 256 MiB keeps this much of unread responses.
+const BUDGET_BYTES: usize = 6 << 20;
+/// How many bytes of that budget one index may take, so that an unavailable range does not stop the reads of other indexes.
+const INDEX_BUDGET_BYTES: usize = 4 << 20;
+/// Responses up to this size do not count against the budget, in bytes.
 const SMALL_BYTES: usize = 1 << 10;
 /// The size that is expected of an index that has not been read yet, and at least of a read that was refused, in bytes.
 const CAUTIOUS_BYTES: usize = 64 << 10;
 /// How many lanes there are. Indexes share them by a hash.
 const LANES: usize = 1024;
-/// How long a read keeps its room. One that takes longer probably waits for a leader, and must not hold up other ranges.
-const ROOM_TIME: Duration = Duration::from_secs(1);
-/// How long a read is repeated while the node is busy, and the pause between two tries.
+/// How long a read keeps its share of the budget. A slower read probably waits for a leader, and must not hold up other ranges.
+const RESERVATION_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a read is repeated while the node is busy, and the pause between two attempts.
 const BUSY_TIME: Duration = Duration::from_secs(15);
 const BUSY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -38,19 +38,19 @@ pub enum Extent {
 
 /// The reads of one extent from one index.
 struct Lane {
-    /// The size that is expected of the next answer, in bytes.
+    /// The size that is expected of the next response, in bytes.
     size: AtomicUsize,
-    /// Only the first read in line asks for room, so that the others learn from the answers that arrive meanwhile.
+    /// Only the first read in line asks for a share of the budget, so that the others learn from the responses that arrive meanwhile.
     line: Mutex<()>,
-    room: Semaphore,
+    budget: Semaphore,
 }
 
 impl Lane {
     fn new() -> Self {
-        Self { size: CAUTIOUS_BYTES.into(), line: Mutex::new(()), room: Semaphore::new(INDEX_ROOM_BYTES) }
+        Self { size: CAUTIOUS_BYTES.into(), line: Mutex::new(()), budget: Semaphore::new(INDEX_BUDGET_BYTES) }
     }
 
-    /// Adapts the expected size to an answer. It rises at once and falls slowly, most slowly for a key that is absent,
+    /// Adapts the expected size to a response. It rises at once and falls slowly, most slowly for a key that is absent,
     /// which says little about the rows.
     fn learn(&self, bytes: usize) {
         let size = self.size.load(Relaxed);
@@ -61,17 +61,17 @@ impl Lane {
 
 pub struct Throttle {
     lanes: Vec<Lane>,
-    room: Semaphore,
+    budget: Semaphore,
 }
 
 impl Default for Throttle {
     fn default() -> Self {
-        Self { lanes: (0..LANES).map(|_| Lane::new()).collect(), room: Semaphore::new(ROOM_BYTES) }
+        Self { lanes: (0..LANES).map(|_| Lane::new()).collect(), budget: Semaphore::new(BUDGET_BYTES) }
     }
 }
 
 impl Throttle {
-    /// Runs a read that begins at `key` once there is room for its answer, and repeats it while the node is busy.
+    /// Runs a read that begins at `key` once its response fits into the budget, and repeats it while the node is busy.
     pub async fn read<T, F: Future<Output = Result<T, kvcluster::Error>>>(
         &self,
         key: &[u8],
@@ -85,11 +85,11 @@ impl Throttle {
         loop {
             let result = match lane.filter(|lane| lane.size.load(Relaxed).max(least) > SMALL_BYTES) {
                 // The box keeps the future of small reads small.
-                Some(lane) => Box::pin(self.with_room(lane, least, read())).await,
+                Some(lane) => Box::pin(self.within_budget(lane, least, read())).await,
                 None => read().await,
             };
             match (&result, lane) {
-                (Ok(answer), Some(lane)) => lane.learn(size_of(answer)),
+                (Ok(response), Some(lane)) => lane.learn(size_of(response)),
                 (Err(kvcluster::Error::Busy { .. }), _)
                     if refused.get_or_insert_with(Instant::now).elapsed() < BUSY_TIME =>
                 {
@@ -109,26 +109,26 @@ impl Throttle {
         &self.lanes[hasher.finish() as usize % LANES]
     }
 
-    /// Runs a read once there is room for the expected size, or for `least` bytes if that is more.
-    async fn with_room<T>(&self, lane: &Lane, least: usize, read: impl Future<Output = T>) -> T {
-        let (room, mut read) = (self.take_room(lane, least).await, pin!(read));
-        if let Ok(answer) = timeout(ROOM_TIME, &mut read).await {
-            return answer;
+    /// Runs a read once the budget has the expected size left, or `least` bytes if that is more.
+    async fn within_budget<T>(&self, lane: &Lane, least: usize, read: impl Future<Output = T>) -> T {
+        let (reservation, mut read) = (self.reserve(lane, least).await, pin!(read));
+        if let Ok(response) = timeout(RESERVATION_TIMEOUT, &mut read).await {
+            return response;
         }
-        drop(room);
+        drop(reservation);
         read.await
     }
 
     /// Returns `None` only if a semaphore is closed, which they never are.
-    async fn take_room<'a>(&'a self, lane: &'a Lane, least: usize) -> Option<[SemaphorePermit<'a>; 2]> {
-        let bytes = || lane.size.load(Relaxed).max(least).min(INDEX_ROOM_BYTES) as u32;
-        if let Ok(own) = lane.room.try_acquire_many(bytes())
-            && let Ok(shared) = self.room.try_acquire_many(bytes())
+    async fn reserve<'a>(&'a self, lane: &'a Lane, least: usize) -> Option<[SemaphorePermit<'a>; 2]> {
+        let bytes = || lane.size.load(Relaxed).max(least).min(INDEX_BUDGET_BYTES) as u32;
+        if let Ok(own) = lane.budget.try_acquire_many(bytes())
+            && let Ok(shared) = self.budget.try_acquire_many(bytes())
         {
             return Some([own, shared]);
         }
         let _first = lane.line.lock().await;
-        Some([lane.room.acquire_many(bytes()).await.ok()?, self.room.acquire_many(bytes()).await.ok()?])
+        Some([lane.budget.acquire_many(bytes()).await.ok()?, self.budget.acquire_many(bytes()).await.ok()?])
     }
 }
 
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn wide_rows_that_do_not_arrive_leave_room_for_other_tables() {
+    async fn wide_rows_that_do_not_arrive_do_not_hold_up_other_tables() {
         let (throttle, sent) = (Throttle::default(), Cell::new(0));
         let (stuck, other) = (keys::storage_prefix(1, 1), keys::storage_prefix(2, 2));
         // Absent keys must not make it forget that the rows are wide.

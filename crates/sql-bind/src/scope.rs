@@ -48,7 +48,7 @@ pub(crate) struct Item {
     /// The columns of its primary key.
     pub key: Vec<Var>,
     /// On the nullable side of an outer join, a value that is NULL just when there is no row.
-    pub witness: Option<Expr>,
+    pub presence: Option<Expr>,
     pub access: Access,
 }
 
@@ -116,9 +116,13 @@ impl Item {
     }
 
     fn if_present(&self, value: Expr) -> Expr {
-        let Some(witness) = self.witness.clone() else { return value };
+        let Some(presence) = self.presence.clone() else { return value };
         let ty = value.ty();
-        Expr::Case(vec![(Expr::IsNull(Box::new(witness)), Expr::Const(Value::Null, ty))], Box::new(value), ty)
+        Expr::Case(
+            vec![(Expr::IsNull(Box::new(presence)), Expr::Const(Value::Null, ty))],
+            Box::new(value),
+            ty,
+        )
     }
 
     fn check_access(&self) -> Result<&Self> {

@@ -77,9 +77,9 @@ pub(crate) fn choose(table: &str, columns: &[&str], label: &str, is_taken: impl 
 
 fn compose(table: &str, columns: &str, label: &str) -> String {
     let separator = if columns.is_empty() { "" } else { "_" };
-    let room = MAX_NAME - label.len() - 1 - separator.len();
+    let available = MAX_NAME - label.len() - 1 - separator.len();
     // The longer part is cut first.
-    let table_bytes = table.len().min(room.div_ceil(2).max(room.saturating_sub(columns.len())));
+    let table_bytes = table.len().min(available.div_ceil(2).max(available.saturating_sub(columns.len())));
     let cut = |part: &str, bytes: usize| part[..part.floor_char_boundary(bytes)].to_owned();
-    format!("{}{separator}{}_{label}", cut(table, table_bytes), cut(columns, room - table_bytes))
+    format!("{}{separator}{}_{label}", cut(table, table_bytes), cut(columns, available - table_bytes))
 }

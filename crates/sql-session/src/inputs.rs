@@ -15,7 +15,7 @@ pub(crate) struct Inputs {
     next_random: u64,
     /// The first position that no try has used.
     unused_random: u64,
-    /// The signals that were delivered, each with its session, and whether this try has asked for it.
+    /// The signals that were delivered, each with its session, and whether this attempt has asked for it.
     signals: Vec<(i32, Signal, bool)>,
 }
 
@@ -61,7 +61,7 @@ impl Inputs {
         self.next_random = self.next_random.max(position);
     }
 
-    /// Lets the rest of this try read the clock anew.
+    /// Lets the rest of this attempt read the clock anew.
     pub fn discard_readings(&mut self) {
         self.readings.truncate(self.next_reading);
     }

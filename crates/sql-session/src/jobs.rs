@@ -17,7 +17,7 @@ use crate::scope::Scope;
 use crate::{Gateway, Login, Session};
 
 /// The number of rounds in [`Limits::silence`](sql_txn::Limits::silence), after which a job is taken over.
-const PATIENCE: u32 = 5;
+const TIMEOUT_ROUNDS: u32 = 5;
 /// The record of a job stays for this many rounds after its end, so that its first gateway can still learn the outcome.
 const KEPT: u32 = 60;
 
@@ -63,7 +63,7 @@ impl Gateway {
     pub async fn watch_jobs(self: &Arc<Self>, report: impl Fn(&str, Result<()>)) {
         let mut records = Records::default();
         loop {
-            self.database.sleep(self.database.limits().silence / PATIENCE).await;
+            self.database.sleep(self.database.limits().silence / TIMEOUT_ROUNDS).await;
             // The next round tries again, and clients hear of a store that fails.
             let _ = self.round(&mut records, &report).await;
         }
@@ -86,7 +86,7 @@ impl Gateway {
             let id = id.map_err(|_| Error::corrupt("the key of a build"))?;
             if let Progress::Running { .. } | Progress::Filled = Progress::decode(value)? {
                 ended.retain(|job| *job != id);
-                if *rounds >= PATIENCE {
+                if *rounds >= TIMEOUT_ROUNDS {
                     return self.take_over(id, report).await;
                 }
             } else if *rounds >= KEPT {

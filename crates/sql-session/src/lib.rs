@@ -1,6 +1,6 @@
 //! SQL sessions: transaction blocks, replay, portals and settings.
 //!
-//! A [`Session`] takes the messages of PostgreSQL's protocol, and answers through a [`Client`]. It does no I/O of its own
+//! A [`Session`] takes the messages of PostgreSQL's protocol, and responds through a [`Client`]. It does no I/O of its own
 //! and reads no clock, so it runs unchanged in the simulation.
 
 mod activity;

@@ -2,7 +2,7 @@
 //! exists in the binary.
 
 mutants::mutants! {
-    /// A replayed transaction goes on even though the client has seen other answers.
+    /// A replayed transaction goes on even though the client has seen other responses.
     ReplayIgnoresHash,
 }
 

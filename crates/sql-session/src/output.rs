@@ -1,6 +1,6 @@
-//! The answers for a client, and what it has seen of the present transaction.
+//! The responses for a client, and what it has seen of the present transaction.
 //!
-//! A replay produces all answers of its transaction again. Responses that the client never received are
+//! A replay produces all responses of its transaction again. Responses that the client never received are
 //! simply replaced. The others are not sent twice, but compared by their hash.
 
 use std::fmt::Display;
@@ -39,7 +39,7 @@ pub(crate) enum Replay {
     Done,
     /// It must repeat this many more messages.
     Behind(u64),
-    /// It gave other answers.
+    /// It gave other responses.
     Diverged,
 }
 

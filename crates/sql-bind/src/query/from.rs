@@ -63,11 +63,11 @@ impl Binder<'_> {
             }
         }
         if !is_nullable {
-            item.witness = None;
-        } else if item.witness.is_none() && item.name.is_some() && !item.is_scalar {
+            item.presence = None;
+        } else if item.presence.is_none() && item.name.is_some() && !item.is_scalar {
             let var = self.new_var("present", Role::Column)?;
             relation = compute(relation, vec![(var, boolean(true))]);
-            item.witness = Some(Expr::Var(var, Type::BOOL));
+            item.presence = Some(Expr::Var(var, Type::BOOL));
         }
         self.scopes.current_mut().items.push(item);
         Ok(relation)

@@ -110,10 +110,10 @@ impl Binder<'_> {
             |id| table.row_columns().zip(&row).find(|(column, _)| *column == id).map(|(_, var)| *var);
         let key: Vec<_> = table.primary.columns.iter().filter_map(|key| var_of(key.column)).collect();
         let first = table.primary.columns.first().and_then(|key| table.column(key.column));
-        let witness = key.first().map(|var| Expr::Var(*var, first.map_or(Type::INT8, |column| column.ty)));
+        let presence = key.first().map(|var| Expr::Var(*var, first.map_or(Type::INT8, |column| column.ty)));
         let key = if table.primary.kind == IndexKind::PrimaryKey { key } else { Vec::new() };
         let item = Item::new(Some(&table.name), columns);
-        Ok((row, Item { schema: Some(table.schema), table: Some(table.id), key, witness, ..item }))
+        Ok((row, Item { schema: Some(table.schema), table: Some(table.id), key, presence, ..item }))
     }
 
     fn system_item(&mut self, table: &'static SystemTable) -> Result<(Relation, Item)> {
@@ -128,7 +128,7 @@ impl Binder<'_> {
             schema: Some(table.schema),
             table: Some(table.id),
             key: key.into_iter().collect(),
-            witness: key.map(|var| Expr::Var(var, Type::OID)),
+            presence: key.map(|var| Expr::Var(var, Type::OID)),
             ..Item::new(Some(table.name), columns)
         };
         Ok((Relation::System { table, columns: vars }, item))

@@ -102,7 +102,7 @@ impl<'a> Binder<'a> {
     fn destination_row(&mut self, destination: Destination<'_>) -> Result<(Vec<Var>, Item)> {
         let (row, item) = self.table_row(destination.table)?;
         row.iter().for_each(|var| self.variables.info_mut(*var).destination = Some(destination.table.id));
-        Ok((row, Item { witness: None, ..item }.with_alias(destination.name.alias.as_ref())?))
+        Ok((row, Item { presence: None, ..item }.with_alias(destination.name.alias.as_ref())?))
     }
 
     /// Returns the input of an `UPDATE` or a `DELETE`, and the variables of the old row. That becomes the first item.

@@ -96,7 +96,7 @@ impl Binder<'_> {
 
 /// Returns a row like this one that does not exist.
 fn absent(row: &Item) -> Item {
-    let mut item = Item { witness: Some(Expr::Const(Value::Null, Type::BOOL)), ..row.clone() };
+    let mut item = Item { presence: Some(Expr::Const(Value::Null, Type::BOOL)), ..row.clone() };
     item.columns.iter_mut().for_each(|column| column.value = Expr::Const(Value::Null, column.value.ty()));
     item
 }

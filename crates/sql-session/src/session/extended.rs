@@ -163,11 +163,11 @@ impl Session {
         &mut self,
         Execute { portal: name, limit }: &Execute,
         is_last: bool,
-        is_first_try: bool,
+        is_first_attempt: bool,
     ) -> Result<Option<Ending>> {
         let name = truncate_name(name);
         let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;
-        let started = self.start(&mut portal, is_last && is_first_try, false).await;
+        let started = self.start(&mut portal, is_last && is_first_attempt, false).await;
         let resumed = match started {
             Ok(Started::Returning) => self.resume(&mut portal, *limit).await,
             _ => Ok(None),

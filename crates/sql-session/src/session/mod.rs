@@ -143,7 +143,7 @@ impl Session {
         })
     }
 
-    /// Handles a message, and sends the answers if the client waits for them. An error ends the session.
+    /// Handles a message, and sends the responses if the client waits for them. An error ends the session.
     ///
     /// `precedes_sync` says that the next message is known to be `Sync`. Then a lone `INSERT` needs no reads.
     ///
@@ -190,7 +190,7 @@ impl Session {
         self.flush().await
     }
 
-    /// Sends all answers.
+    /// Sends all responses.
     pub async fn flush(&mut self) -> Result<()> {
         let client = &*self.identity.client;
         // Nothing would tell a client that does not read why its statement has stopped.

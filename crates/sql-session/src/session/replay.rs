@@ -1,6 +1,6 @@
 //! Runs a transaction again after a conflict.
 //!
-//! If the client would have seen the same answers, it would have sent the same requests, so the new try takes the place
+//! If the client would have seen the same responses, it would have sent the same requests, so the new attempt takes the place
 //! of the old one. Otherwise the client gets `40001`.
 
 use std::collections::VecDeque;
@@ -71,7 +71,7 @@ fn held_cursors(portals: &Portals) -> Portals {
         .collect()
 }
 
-/// The session as the client knows it, for the case that a replay gives other answers.
+/// The session as the client knows it, for the case that a replay gives other responses.
 pub(super) struct Fallback {
     state: State,
     portals: Portals,
@@ -82,7 +82,7 @@ pub(super) struct Fallback {
 }
 
 impl Session {
-    /// Begins the next try, and queues the steps of the transaction.
+    /// Begins the next attempt, and queues the steps of the transaction.
     pub(super) async fn start_over(&mut self) -> Result<()> {
         let (Some(transaction), Some((state, portals)), Some(step)) =
             (&mut self.transaction, &self.log.start, self.log.steps.last().cloned())
@@ -152,7 +152,7 @@ impl Session {
         self.log.abandon();
     }
 
-    /// Makes final what a transaction has answered, once it has ended.
+    /// Makes the responses of a transaction final, once it has ended.
     pub(super) fn forget_transaction(&mut self) {
         if self.output.replay() == Replay::Done {
             self.is_doomed = false;

@@ -180,7 +180,7 @@ impl Session {
         Ok(rows)
     }
 
-    /// Sends the answers if there are enough of them, and now and then lets other tasks run.
+    /// Sends the responses if there are enough of them, and now and then lets other tasks run.
     pub(crate) async fn after_row(&mut self, rows: u64) -> Result<()> {
         // A single write is answered after its commit, so that it can always be repeated.
         if self.output.is_full() && !(self.state.has_written && self.state.block == Block::None) {
@@ -195,7 +195,7 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the answers until now, and waits until the connection has taken them.
+    /// Sends the responses until now, and waits until the connection has taken them.
     pub(super) async fn send_part(&mut self) -> Result<()> {
         self.confirm().await?;
         self.output.flush(&*self.identity.client).await

@@ -25,14 +25,14 @@ enum Meaning {
 }
 
 impl Session {
-    pub(super) async fn query(&mut self, text: &Arc<str>, is_first_try: bool) -> Result<Option<Ending>> {
+    pub(super) async fn query(&mut self, text: &Arc<str>, is_first_attempt: bool) -> Result<Option<Ending>> {
         self.show_active(text);
         self.state.unnamed = None;
         self.portals.remove("");
         self.source = Some((text.clone(), 0));
         match self.command_for(text)? {
             Meaning::One(command, parameters) => {
-                self.simple_statement(command, parameters, true, is_first_try).await
+                self.simple_statement(command, parameters, true, is_first_attempt).await
             }
             Meaning::Several(spans) => self.queue_script(text, &spans).map(|()| None),
         }

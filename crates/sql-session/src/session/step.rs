@@ -39,7 +39,7 @@ pub(super) enum Action {
     Statement { script: Arc<Script>, span: Range<usize>, is_last: bool },
     /// The data of `COPY FROM`, or why it has broken off.
     Copy { data: Result<Copied>, is_simple: bool },
-    /// Makes sure that the answers until now may be sent.
+    /// Makes sure that the responses until now may be sent.
     Confirm,
     /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
     Ready { is_sync: bool },

@@ -45,7 +45,7 @@ pub(crate) struct Ending {
 }
 
 impl Session {
-    /// Fails with a conflict unless the answers until now may be sent.
+    /// Fails with a conflict unless the responses until now may be sent.
     pub(crate) async fn confirm(&mut self) -> Result<()> {
         match &mut self.transaction {
             Some(transaction) => transaction.confirm().await,

@@ -81,7 +81,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     free("transaction_deferrable", "off", Kind::Bool),
     free("transaction_isolation", "read committed", ISOLATION),
     free("transaction_read_only", "off", Kind::Bool),
-    // These would change answers.
+    // These would change results.
     pinned("array_nulls", "on", Kind::Bool),
     pinned("backslash_quote", "safe_encoding", Kind::Choice(&["safe_encoding", "on", "off"])),
     pinned("bytea_output", "hex", Kind::Choice(&["escape", "hex"])),

@@ -6,7 +6,7 @@ use sql_catalog::keys;
 use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
-use super::{Mark, Transaction, Try};
+use super::{Attempt, Mark, Transaction};
 use crate::database::{Sighting, version_changes, version_is};
 use crate::mutant::{Mutant, planted};
 use crate::{Condition, Priority, Span, Write, conflict, too_large};
@@ -66,7 +66,7 @@ impl Transaction {
             None => database.catalogs().saw(Sighting { version, timestamp }),
         }
         // The write has ended the claims in its ranges.
-        let Try { reads, writes, .. } = &self.this;
+        let Attempt { reads, writes, .. } = &self.this;
         self.claims.retain(|key, _| {
             !(tests_version && key == keys::VERSION
                 || reads.contains(key)
@@ -111,7 +111,7 @@ impl Transaction {
     /// Adds the conditions under which the results of this try hold at its commit.
     fn conditions(&mut self, mut conditions: Vec<Condition>) -> Result<Vec<Condition>> {
         let limits = self.database.limits();
-        let Try { snapshot, reads, writes, expected, differences, .. } = &mut self.this;
+        let Attempt { snapshot, reads, writes, expected, differences, .. } = &mut self.this;
         conditions.extend(expected.iter().filter_map(|(key, exists)| match exists {
             true => (!planted(Mutant::ParentIsNotTested)).then(|| Condition::Exists(key.clone())),
             false => (!planted(Mutant::AssumptionIsNotTested)).then(|| Condition::Is(key.clone(), None)),
@@ -146,7 +146,7 @@ impl Transaction {
             self.want_what_was_used();
         }
         let (version, picked) = (self.this.base.version(), self.database.catalogs().cached());
-        self.this = Try::new(&self.database, &self.budget, picked.clone(), None);
+        self.this = Attempt::new(&self.database, &self.budget, picked.clone(), None);
         self.drawn.rewind();
 
         let claims = self.claims.iter();

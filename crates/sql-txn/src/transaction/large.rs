@@ -8,7 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use sql_catalog::{Lock, Object, keys};
 use sql_types::{Error, Oid, Result, SqlState};
 
-use super::{Mark, Transaction, Try};
+use super::{Attempt, Mark, Transaction};
 use crate::database::Owner;
 use crate::large_commit::{Chunks, LargeCommit};
 use crate::mutant::{Mutant, planted};
@@ -47,7 +47,7 @@ impl Transaction {
 
     /// Returns whether it cannot write until the large commit of another transaction has ended.
     pub(super) fn is_blocked(&self) -> bool {
-        let Try { base, writes, expected, needs_unlock, .. } = &self.this;
+        let Attempt { base, writes, expected, needs_unlock, .. } = &self.this;
         let Some(lock) = base.lock().filter(|_| !self.has_lock()) else { return false };
         let mut keys = writes.latest().map(|(key, _)| key).chain(expected.keys());
         self.changes_schema()
@@ -115,7 +115,7 @@ impl Transaction {
 
     /// Returns the committed tables that it has read or written.
     fn tables_used(&self) -> Vec<Oid> {
-        let Try { base, reads, writes, expected, .. } = &self.this;
+        let Attempt { base, reads, writes, expected, .. } = &self.this;
         let is_used = |table: &Oid| {
             let span = Span::prefix(keys::table_prefix(*table));
             reads.overlap(&span) && !planted(Mutant::ReadTableIsNotLocked)
@@ -134,7 +134,7 @@ impl Transaction {
         if planted(Mutant::ReadsAreNotValidated) {
             return Ok(());
         }
-        let (store, Try { snapshot, reads, expected, .. }) = (self.database.store(), &self.this);
+        let (store, Attempt { snapshot, reads, expected, .. }) = (self.database.store(), &self.this);
         let mut checks =
             Vec::from_iter(expected.iter().map(|(key, exists)| Check::Exists(key.clone(), *exists)));
         checks.extend(snapshot.iter().flat_map(|since| reads.spans().map(|span| Check::Same(span, *since))));

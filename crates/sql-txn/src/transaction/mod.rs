@@ -58,14 +58,14 @@ pub struct Transaction {
     has_met_schema_change: bool,
     /// It is there from when a try asks for the lock of a large commit.
     owner: Option<Owner>,
-    this: Try,
+    this: Attempt,
 }
 
 /// The last values of the sequences that a try has created or restarted, by their id and storage.
 type NewSequences = BTreeMap<(Oid, Oid), i64>;
 
 /// What is discarded when a transaction starts over.
-struct Try {
+struct Attempt {
     /// It is only set once `base` is known to be its catalog.
     snapshot: Option<u64>,
     /// The catalog without the transaction's own changes.
@@ -95,7 +95,7 @@ struct Try {
     needs_unlock: bool,
 }
 
-impl Try {
+impl Attempt {
     fn new(database: &Database, budget: &Budget, base: Arc<Catalog>, snapshot: Option<u64>) -> Self {
         let limits = database.limits();
         Self {
@@ -122,7 +122,7 @@ impl Try {
 
 impl Transaction {
     pub(crate) fn new(database: Database, budget: &Budget) -> Self {
-        let this = Try::new(&database, budget, database.catalogs().cached(), None);
+        let this = Attempt::new(&database, budget, database.catalogs().cached(), None);
         let drawn = Drawn::new(budget.reserve());
         Self {
             database,

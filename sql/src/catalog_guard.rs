@@ -1,7 +1,7 @@
 //! Notices when the data of SQL is replaced under a running gateway: deleted, imported or restored.
 //!
 //! The cached catalog, the plans and the blocks of ids rely on versions that only grow, each written once. With other
-//! data they would give wrong answers and overwrite rows, so the gateway must forget them all.
+//! data they would give wrong results and overwrite rows, so the gateway must forget them all.
 
 use std::sync::{Mutex, OnceLock};
 
@@ -21,14 +21,14 @@ pub struct Version {
 }
 
 #[derive(Default)]
-pub struct Witness {
+pub struct CatalogGuard {
     latest: Mutex<Version>,
     /// When the first schema change was committed.
     birth: OnceLock<u64>,
     replaced: SetOnce<()>,
 }
 
-impl Witness {
+impl CatalogGuard {
     /// Returns the latest version that has been seen.
     pub fn latest(&self) -> Version {
         lock(&self.latest).clone()
@@ -43,7 +43,7 @@ impl Witness {
         }
         let mut latest = lock(&self.latest);
         if (&found.value, found.written) > (&latest.value, latest.written) {
-            // The value may be a slice of a large answer, which it would keep in memory.
+            // The value may be a slice of a large response, which it would keep in memory.
             *latest = Version { value: found.value.as_deref().map(Bytes::copy_from_slice), ..found };
         }
     }
