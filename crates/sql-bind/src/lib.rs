@@ -20,7 +20,7 @@ macro_rules! contents {
 mod binder;
 mod expr;
 mod link;
-mod long_insert;
+mod long_lists;
 mod names;
 mod parse;
 mod query;
@@ -40,20 +40,21 @@ use sql_ir::{Expr, Relation, Statement, ViewRules};
 use sql_types::{Oid, Result, Type};
 
 use crate::binder::Binder;
-pub use crate::long_insert::LaterRows;
+pub use crate::long_lists::{LongLists, Pieces};
 pub use crate::names::{relation_name, type_name};
-pub use crate::parse::{Parsed, parse, split, tokens};
+pub use crate::parse::{Parsed, Syntax, parse, split, tokens};
 use crate::query::Usage;
 
 /// Binds a `SELECT`, `INSERT`, `UPDATE` or `DELETE`. The types of parameters that are `unknown` or not listed are
 /// inferred. With `None`, it may have no parameters.
 pub fn statement(
-    node: &Node,
+    syntax: Syntax<'_>,
     parameters: Option<&[Type]>,
     environment: &dyn Environment,
 ) -> Result<Statement> {
     let mut binder = Binder::new(environment, parameters);
-    let (root, targets) = binder.statement(node)?;
+    binder.pieces = syntax.pieces;
+    let (root, targets) = binder.statement(syntax.node)?;
     binder.finish(root, targets)
 }
 

@@ -6,6 +6,8 @@ use pg_query::ParserOptions;
 use pg_query::protobuf::Node;
 use sql_types::{Error, Result, SqlState, error};
 
+use crate::Pieces;
+
 /// One statement of a text.
 #[derive(Clone, Debug)]
 pub struct Parsed {
@@ -13,6 +15,23 @@ pub struct Parsed {
     pub node: Node,
     /// Where the statement is in the text, in bytes.
     pub span: Range<usize>,
+    /// The pieces of long lists that the tree lacks. Only [`LongLists::parse`](crate::LongLists::parse) leaves any out.
+    pub pieces: Pieces,
+}
+
+/// A statement to bind.
+#[derive(Clone, Copy)]
+pub struct Syntax<'a> {
+    /// The parse tree.
+    pub node: &'a Node,
+    /// The pieces of long lists that the tree lacks.
+    pub pieces: Option<&'a Pieces>,
+}
+
+impl<'a> From<&'a Node> for Syntax<'a> {
+    fn from(node: &'a Node) -> Self {
+        Self { node, pieces: None }
+    }
 }
 
 /// Parses any number of statements.
@@ -25,6 +44,7 @@ pub fn parse(text: &str) -> Result<Vec<Parsed>> {
         Some(Parsed {
             node: *statement.stmt?,
             span: start..length.map_or(text.len(), |length| start + length),
+            pieces: Pieces::default(),
         })
     });
     Ok(statements.collect())

@@ -219,7 +219,8 @@ async fn store_query(
     if_not_exists: bool,
 ) -> Result<String> {
     check_storage(&into.table_space_name, &into.access_method, "heap")?;
-    let statement = sql_bind::statement(query, Some(change.request().parameter_types), change.session())?;
+    let statement =
+        sql_bind::statement(query.into(), Some(change.request().parameter_types), change.session())?;
     if statement.parameters.len() > change.request().parameters.len() {
         bail!(UNDEFINED_PARAMETER, "there is no parameter ${}", statement.parameters.len());
     }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{Node, TransactionStmtKind};
+use sql_bind::{Pieces, Syntax};
 use sql_catalog::SearchPath;
 use sql_ir::{Plan, Statement};
 use sql_types::datetime::Timestamp;
@@ -17,6 +18,8 @@ use crate::scope::Scope;
 /// The parse tree of one statement.
 pub(crate) struct Tree {
     pub node: Node,
+    /// The pieces of long lists that `node` lacks. Only queries and writes have any.
+    pieces: Pieces,
     /// The text that the locations in the tree refer to.
     pub text: Arc<str>,
     /// Where the statement is in the text.
@@ -32,11 +35,16 @@ impl Tree {
         let (text, bytes) = (Arc::<str>::from(text), memory.bytes());
         let tree = |parsed: sql_bind::Parsed| Self {
             node: parsed.node,
+            pieces: parsed.pieces,
             text: text.clone(),
             span: parsed.span,
             bytes,
         };
         Ok((statements.into_iter().map(tree).collect(), memory))
+    }
+
+    pub fn syntax(&self) -> Syntax<'_> {
+        Syntax { node: &self.node, pieces: Some(&self.pieces) }
     }
 
     /// Returns the text of the statement alone.
@@ -94,9 +102,9 @@ pub(crate) struct Bound {
 
 impl Bound {
     /// Binds a statement. With `None`, it may have no parameters.
-    pub fn new(node: &Node, types: Option<&[Type]>, scope: &Scope) -> Result<Self> {
-        let verb = Verb::of(node).ok_or_else(|| Error::unsupported("this kind of statement here"))?;
-        let statement = sql_bind::statement(node, types, scope)?;
+    pub fn new(syntax: Syntax<'_>, types: Option<&[Type]>, scope: &Scope) -> Result<Self> {
+        let verb = Verb::of(syntax.node).ok_or_else(|| Error::unsupported("this kind of statement here"))?;
+        let statement = sql_bind::statement(syntax, types, scope)?;
         let column = |output: &sql_ir::Output| Column {
             name: output.name.clone(),
             ty: output.value.ty(),

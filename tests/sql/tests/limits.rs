@@ -128,6 +128,48 @@ async fn a_long_insert_behaves_as_on_postgresql() {
     }
 }
 
+/// Each statement has over 60,000 tokens. With a whole parse tree, 44,000 would use up the session's budget.
+#[tokio::test]
+async fn long_lists_fit_into_the_memory() {
+    let (_cluster, gateway) = capped().await;
+    let mut connection = gateway.connect().await;
+    connection.rows("CREATE TABLE t (id int PRIMARY KEY, s text); INSERT INTO t VALUES (7, ';')").await;
+    let (rows, numbers) = (list(11_000, |n| format!("({n},';')")), list(32_000, |n| n.to_string()));
+    let insert = format!("INSERT INTO t VALUES {rows} ON CONFLICT (id) DO UPDATE SET s = ';' WHERE false");
+    for (sql, expected) in [
+        (format!("SELECT count(*) FROM (VALUES {rows}) v"), "11000"),
+        (format!("SELECT count(*) FROM t WHERE id + 0 IN ({numbers})"), "1"),
+        (format!("SELECT count(*) FROM t WHERE id + 0 = ANY (ARRAY[{numbers}])"), "1"),
+        (format!("SELECT count(*) FROM t WHERE (id + 0, s) IN ({rows})"), "1"),
+        (format!("WITH new AS ({insert} RETURNING id) SELECT count(*) FROM new"), "10999"),
+    ] {
+        assert_eq!(connection.rows(&sql).await, [expected], "{sql:.60}");
+        assert_within_memory(&gateway, &sql);
+    }
+}
+
+/// Errors in a list that is parsed in pieces have the same positions, even if they are found after the list.
+#[tokio::test]
+async fn long_lists_behave_as_on_postgresql() {
+    let oracle = Oracle::start().await;
+    let mut pair = oracle.fresh().await;
+    pair.compare("CREATE TABLE t AS SELECT 3 AS id", Protocol::Simple).await.unwrap();
+    let (rows, numbers) = (list(300, |n| format!("({n} /* é), */)")), list(600, |n| format!("{n} -- é,\n")));
+    for item in ["-1", "NULL", "id", "(SELECT -1)", "'x'", "missing", "1 +", "DEFAULT", "1 IN (2, $0)::int"] {
+        for sql in [
+            format!("SELECT sum(x), count(*) FROM t, LATERAL (VALUES {rows}, ({item}), {rows}) v (x)"),
+            format!("SELECT -1 IN ({numbers}, {item}, {numbers}), 599 NOT IN ({numbers}) FROM t"),
+            format!("SELECT count(*), 1 IN ({numbers}, {item}, {numbers}) FROM t"),
+            format!("SELECT ARRAY[{numbers}, {item}, {numbers}] FROM t"),
+        ] {
+            let [expected, got] = pair.responses(&sql, Protocol::Simple).await.map(|response| {
+                (response.rows, response.failure.map(|failure| (failure.message, failure.position)))
+            });
+            assert!(got == expected, "{item} in {sql:.40}: {:?}, and not {:?}", got.1, expected.1);
+        }
+    }
+}
+
 /// Creates 100 rows of 500 kB, after 100 narrow ones that make the gateway expect more of those.
 async fn create_wide_rows(gateway: &Gateway) {
     let mut connection = gateway.connect().await;

@@ -55,6 +55,11 @@ impl Binder<'_> {
         (result, height)
     }
 
+    /// Reserves memory until the statement is bound, or fails with `53200`.
+    pub(crate) fn reserve(&mut self, bytes: usize) -> Result<()> {
+        self.limits.memory.grow(bytes)
+    }
+
     /// Accounts for columns or nodes that the text of the statement does not spell out.
     pub(crate) fn expand(&mut self, count: usize) -> Result<()> {
         let steps_before = self.limits.expansion / EXPANSION_STEP;

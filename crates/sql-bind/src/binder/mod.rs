@@ -25,10 +25,12 @@ pub(crate) use self::variables::{Role, Use};
 use self::views::Views;
 use crate::expr::{Parameters, Subqueries};
 use crate::query::{Ctes, Target, Usage};
-use crate::tree;
+use crate::{Pieces, tree};
 
 pub(crate) struct Binder<'a> {
     pub environment: &'a dyn Environment,
+    /// The pieces of long lists that the parse tree lacks.
+    pub pieces: Option<&'a Pieces>,
     pub parameters: Parameters,
     pub variables: Variables,
     pub scopes: Scopes,
@@ -43,6 +45,7 @@ impl<'a> Binder<'a> {
     pub(crate) fn new(environment: &'a dyn Environment, parameters: Option<&[Type]>) -> Self {
         Self {
             environment,
+            pieces: None,
             parameters: Parameters::new(parameters),
             variables: Variables::default(),
             scopes: Scopes::default(),

@@ -8,6 +8,7 @@ use sql_types::{Oid, Result};
 
 use super::Binder;
 use crate::expr::Fields;
+use crate::long_lists::Shift;
 use crate::walk;
 
 /// What is known about a variable.
@@ -106,6 +107,11 @@ impl Variables {
     /// Notes references again, at the place that uses a `WITH` query.
     pub(crate) fn repeat_uses(&mut self, uses: &[Use]) {
         self.uses.extend(uses);
+    }
+
+    /// Shifts the locations of the references since a mark.
+    pub(crate) fn shift_uses(&mut self, mark: usize, shift: Shift) {
+        self.uses.iter_mut().skip(mark).for_each(|it| shift.apply(&mut it.location));
     }
 
     /// Forgets the references since a mark to the variables of `level` and of the levels within it.

@@ -22,7 +22,13 @@ impl Binder<'_> {
         if array.elements.iter().any(|node| matches!(node.node, Some(NodeEnum::AArrayExpr(_)))) {
             return Err(multidimensional().at(location));
         }
-        let operands = self.operands(&array.elements)?;
+        let mut operands = Vec::with_capacity(array.elements.len());
+        self.each_item(&array.elements, |binder, node, shift| {
+            let mut operand = binder.operand(node)?;
+            shift.apply(&mut operand.location);
+            operands.push(operand);
+            Ok(())
+        })?;
         if operands.iter().any(|operand| operand.ty().is_array) {
             return Err(multidimensional().at(location));
         }

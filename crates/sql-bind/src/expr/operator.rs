@@ -26,6 +26,13 @@ impl Side {
         }
     }
 
+    pub(super) fn fields_mut(&mut self) -> &mut [Operand] {
+        match self {
+            Self::Value(operand) => std::slice::from_mut(operand),
+            Self::Row(fields) => fields,
+        }
+    }
+
     pub(super) fn into_fields(self) -> Vec<Operand> {
         match self {
             Self::Value(operand) => vec![operand],

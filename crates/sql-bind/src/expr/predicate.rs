@@ -13,6 +13,9 @@ use super::{Operand, Shared, all, any, boolean, not_if};
 use crate::binder::{Binder, Role};
 use crate::tree::required;
 
+/// The memory that a comparison with an item of `IN` takes beyond the tokens of that item, in bytes.
+const COMPARISON_BYTES: usize = 256;
+
 impl Binder<'_> {
     /// Binds `left operator ANY (array)`, or `ALL`.
     pub(super) fn quantified(
@@ -60,10 +63,13 @@ impl Binder<'_> {
         let is_negated = name == "<>";
         let left = self.side(left)?;
         let mut items = Vec::with_capacity(list.len());
-        for node in list {
-            let mark = self.variables.mark();
-            items.push((self.side(node)?, self.find_use(mark, Role::Column).is_none()));
-        }
+        self.each_item(list, |binder, node, shift| {
+            let mark = binder.variables.mark();
+            let mut item = binder.side(node)?;
+            item.fields_mut().iter_mut().for_each(|operand| shift.apply(&mut operand.location));
+            items.push((item, binder.find_use(mark, Role::Column).is_none()));
+            Ok(())
+        })?;
         let common = self.common_type_of_constants(&left, &items);
         let (constants, others): (Vec<_>, Vec<_>) =
             items.into_iter().partition(|(_, is_constant)| *is_constant && common.is_some());
@@ -78,6 +84,7 @@ impl Binder<'_> {
             tests.push(self.quantified(name, is_negated, left.clone().into_operand(), array, location)?);
         }
         for (item, _) in others {
+            self.reserve(COMPARISON_BYTES * if let Side::Row(fields) = &item { fields.len() } else { 1 })?;
             if let (Side::Row(fields), Side::Value(_)) = (&left, &item) {
                 self.expand(fields.len())?;
             }

@@ -60,10 +60,11 @@ impl Binder<'_> {
         }
         self.scopes.current_mut().clause = Clause::Values;
         let mut by_column: Vec<Vec<Operand>> = Vec::new();
-        for (number, node) in select.values_lists.iter().enumerate() {
+        let mut count = 0;
+        self.each_item(&select.values_lists, |binder, node, shift| {
             let items = &contents!(node, List)?.items;
-            let row = self.expression_list(items)?;
-            if number == 0 {
+            let mut row = binder.expression_list(items)?;
+            if count == 0 {
                 check_width(row.len())?;
                 by_column.resize(row.len(), Vec::new());
             } else if row.len() != by_column.len() {
@@ -73,9 +74,12 @@ impl Binder<'_> {
                     "VALUES lists must all be the same length"
                 );
             }
+            row.iter_mut().for_each(|operand| shift.apply(&mut operand.location));
             by_column.iter_mut().zip(row).for_each(|(column, operand)| column.push(operand));
-        }
-        let mut rows = vec![Vec::new(); select.values_lists.len()];
+            count += 1;
+            Ok(())
+        })?;
+        let mut rows = Vec::from_iter((0..count).map(|_| Vec::with_capacity(by_column.len())));
         let (mut columns, mut targets) = (Vec::new(), Vec::new());
         for (operands, number) in by_column.into_iter().zip(1..) {
             let name = format!("column{number}").into();

@@ -12,7 +12,6 @@ use super::assign::{Source, is_always_generated, position_of};
 use super::returning::Versions;
 use crate::binder::{Binder, Change, Role};
 use crate::expr::{Clause, join_sets};
-use crate::long_insert::each_row;
 use crate::query::{Usage, one_row};
 use crate::stored::BYTES_PER_NODE;
 use crate::tree::{self, required};
@@ -122,9 +121,9 @@ impl Binder<'_> {
     fn insert_rows(&mut self, nodes: &[Node], layout: &mut Layout<'_>) -> Result<(Relation, Vec<Expr>)> {
         self.scopes.current_mut().clause = Clause::Values;
         let mut rows: Vec<Vec<Expr>> = Vec::with_capacity(nodes.len());
-        let mut bind = |node: &Node| {
+        self.each_item(nodes, |binder, node, _| {
             let items = &contents!(node, List)?.items;
-            let sources = self.sources(items)?;
+            let sources = binder.sources(items)?;
             if rows.first().is_some_and(|first| first.len() != sources.len()) {
                 fail!(
                     items.first().map_or(-1, tree::location),
@@ -132,10 +131,9 @@ impl Binder<'_> {
                     "VALUES lists must all be the same length"
                 );
             }
-            rows.push(self.insert_row(sources, layout)?);
+            rows.push(binder.insert_row(sources, layout)?);
             Ok(())
-        };
-        nodes.iter().try_for_each(|node| each_row(node, &mut bind))?;
+        })?;
         let (mut columns, mut values) = (Vec::new(), Vec::new());
         for (position, _) in layout.columns.iter().take(rows.first().map_or(0, Vec::len)) {
             let column = &layout.table.columns[*position];

@@ -28,7 +28,7 @@ impl Session {
                         bail!(SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement")
                     }
                     Some(tree) if Verb::of(&tree.node).is_some() => {
-                        self.prepare_query(text, &tree.node, &types, false)?
+                        self.prepare_query(text, tree.syntax(), &types, false)?
                     }
                     Some(tree) => self.prepare_known(text, self.utility_command(tree), types)?,
                     None => self.prepare_known(text, Command::Empty, types)?,

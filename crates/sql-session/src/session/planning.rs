@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use pg_query::NodeEnum;
-use pg_query::protobuf::Node;
+use sql_bind::Syntax;
 use sql_types::{Error, Result, Type, error};
 use sql_wire::Column;
 
@@ -35,7 +35,7 @@ impl Session {
         if Verb::of(&tree.node).is_none() {
             return Ok(self.utility_command(tree));
         }
-        let planned = self.plan(&tree.node, types)?;
+        let planned = self.plan(tree.syntax(), types)?;
         self.share(&tree.text, types.unwrap_or_default(), &planned);
         Ok(Command::Query(planned))
     }
@@ -54,25 +54,25 @@ impl Session {
         }
     }
 
-    pub(crate) fn bind_query(&mut self, node: &Node, types: Option<&[Type]>) -> Result<Bound> {
+    pub(crate) fn bind_query(&mut self, syntax: Syntax<'_>, types: Option<&[Type]>) -> Result<Bound> {
         self.check_not_failed()?;
         self.state.has_queried = true;
-        Bound::new(node, types, &self.scope()?)
+        Bound::new(syntax, types, &self.scope()?)
     }
 
-    pub(crate) fn plan(&mut self, node: &Node, types: Option<&[Type]>) -> Result<Arc<Planned>> {
-        self.bind_query(node, types)?.plan(&self.scope()?)
+    pub(crate) fn plan(&mut self, syntax: Syntax<'_>, types: Option<&[Type]>) -> Result<Arc<Planned>> {
+        self.bind_query(syntax, types)?.plan(&self.scope()?)
     }
 
     /// Prepares a query or a write. The errors of the planner are left for when it runs, as in PostgreSQL.
     pub(crate) fn prepare_query(
         &mut self,
         text: &str,
-        node: &Node,
+        syntax: Syntax<'_>,
         types: &[Type],
         is_from_sql: bool,
     ) -> Result<Prepared> {
-        let bound = self.bind_query(node, Some(types))?;
+        let bound = self.bind_query(syntax, Some(types))?;
         let (parameters, columns) = (bound.statement.parameters.clone(), bound.columns.clone());
         let planned = match bound.plan(&self.scope()?) {
             Err(error) if is_interrupt(&error) => return Err(error),
@@ -142,12 +142,12 @@ impl Session {
             _ => {
                 self.source = Some((prepared.text.clone(), 0));
                 let (trees, _memory) = Tree::parse(&prepared.text, &self.identity.budget)?;
-                let node = &trees.first().ok_or_else(|| Error::internal("a prepared query is empty"))?.node;
-                if let Some(NodeEnum::PrepareStmt(statement)) = &node.node {
+                let tree = trees.first().ok_or_else(|| Error::internal("a prepared query is empty"))?;
+                if let Some(NodeEnum::PrepareStmt(statement)) = &tree.node.node {
                     self.source = None;
-                    self.plan(crate::utility::child(&statement.query)?, types)?
+                    self.plan(crate::utility::child(&statement.query)?.into(), types)?
                 } else {
-                    let planned = self.plan(node, types)?;
+                    let planned = self.plan(tree.syntax(), types)?;
                     self.share(&prepared.text, &prepared.parameters, &planned);
                     planned
                 }

@@ -48,7 +48,7 @@ impl Session {
                 let target = self.target(statement, relation)?;
                 self.plan_text(&format!("SELECT {} FROM {}", target.list(), target.name), &[])?
             }
-            None => self.plan(child(&statement.query)?, None)?,
+            None => self.plan(child(&statement.query)?.into(), None)?,
         };
         self.copy_to(statement, &planned).await
     }
@@ -106,7 +106,7 @@ impl Session {
     pub(crate) fn plan_text(&mut self, text: &str, parameters: &[Type]) -> Result<Arc<Planned>> {
         let (trees, _memory) = Tree::parse(text, &self.identity.budget)?;
         let tree = trees.first().ok_or_else(|| Error::internal("COPY has no statement"))?;
-        self.plan(&tree.node, Some(parameters)).map_err(|error| Error::new(error.state, &error.message))
+        self.plan(tree.syntax(), Some(parameters)).map_err(|error| Error::new(error.state, &error.message))
     }
 
     async fn copy_from(&mut self, statement: &CopyStmt, relation: &RangeVar) -> Result<Outcome> {

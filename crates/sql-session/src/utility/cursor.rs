@@ -43,7 +43,7 @@ impl Session {
             }
         }
         let bound =
-            self.bind_query(child(&statement.query)?, Some(types).filter(|types| !types.is_empty()))?;
+            self.bind_query(child(&statement.query)?.into(), Some(types).filter(|types| !types.is_empty()))?;
         let tables = sql_bind::tables(&bound.statement);
         let planned = bound.plan(&self.scope()?)?;
         if !planned.plan.rules.is_empty() {

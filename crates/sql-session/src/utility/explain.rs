@@ -18,7 +18,7 @@ impl Session {
         let query = child(&statement.query)?;
         let (planned, parameters) = match contents(query)? {
             NodeEnum::ExecuteStmt(execute) => self.arguments(execute).await?,
-            _ => (self.plan(query, Some(types).filter(|types| !types.is_empty()))?, parameters),
+            _ => (self.plan(query.into(), Some(types).filter(|types| !types.is_empty()))?, parameters),
         };
         let scope = self.scope()?;
         scope.namespace.catalog.require_all(scope.role, &planned.plan.requirements)?;

@@ -77,7 +77,7 @@ impl Session {
             _ => None,
         };
         if let Some(query) = query.filter(|query| Verb::of(query).is_some()) {
-            return Ok(self.bind_query(query, Some(&given))?.statement.parameters);
+            return Ok(self.bind_query(query.into(), Some(&given))?.statement.parameters);
         }
         if let Some(position) = given.iter().position(|ty| *ty == Type::UNKNOWN) {
             bail!(INDETERMINATE_DATATYPE, "could not determine data type of parameter ${}", position + 1);

@@ -20,7 +20,7 @@ impl Session {
         let types = types.collect::<Result<Vec<_>>>()?;
         // PostgreSQL shows the whole message. Only its first statement keeps that here, so that there is one copy.
         let text = if tree.span.start == 0 { &*tree.text } else { tree.own_text() };
-        let prepared = self.prepare_query(text, child(&statement.query)?, &types, true)?;
+        let prepared = self.prepare_query(text, child(&statement.query)?.into(), &types, true)?;
         self.add_prepared(&statement.name, prepared).map(|()| "PREPARE")
     }
 
