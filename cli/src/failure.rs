@@ -23,9 +23,9 @@ Exit codes:
   6  the administration service refused the change; nothing was changed
   7  the caller lacks a right, or its token is invalid; nothing was changed";
 
-/// How the cluster names its limits for keys with a TTL.
-const LONGEST_TTL: &str = "the TTL in milliseconds";
-const MOST_LEASES: &str = "the number of leases in one range";
+/// The fixed limits for keys with a TTL, by which their errors are recognised.
+const LONGEST_TTL_MILLIS: u64 = 24 * 60 * 60 * 1000;
+const MOST_LEASES: u64 = 100_000;
 
 const MAYBE_CHANGED: &str = "the change may have been made or may still be";
 
@@ -123,10 +123,10 @@ impl Failure {
             Failure::Call(Error::Denied { .. }) => {
                 "--tls-cert-file or --token-file says who you are, and `kvctl access` shows an administrator the grants"
             }
-            Failure::Call(Error::TooLarge { what, .. }) if what == LONGEST_TTL => {
+            Failure::Call(Error::TooLarge { limit: LONGEST_TTL_MILLIS, .. }) => {
                 "choose a shorter --ttl, and renew the key with `kvctl keep-alive`"
             }
-            Failure::Call(Error::TooLarge { what, .. }) if what == MOST_LEASES => {
+            Failure::Call(Error::TooLarge { limit: MOST_LEASES, .. }) => {
                 "wait until some keys have expired, or divide them with `kvctl ranges split`"
             }
             Failure::Call(Error::TooLarge { .. }) => {

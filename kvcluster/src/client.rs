@@ -15,7 +15,7 @@ use proto::v1::{
 
 use crate::builder::Builder;
 use crate::call::{Core, mismatch};
-use crate::discover::members;
+use crate::discover::{limits, members};
 use crate::error::{Error, status_message};
 use crate::query::{Consistency, ReadFrom, Scan, Test, Write};
 use crate::response::{ConditionalPutResponse, GetResponse, ScanResponse, WriteResponse};
@@ -382,6 +382,13 @@ impl Client {
             tokio::time::sleep(self.core.backoff.pause(4)).await;
             avoid = Some(link);
         }
+    }
+
+    /// Returns the limits that one node applies to requests. It is `None` if that node does not respond at once, or is
+    /// older than version 0.3.0. Another node may have lower limits, so expect [`Error::TooLarge`] all the same.
+    pub async fn limits(&self) -> Option<crate::RequestLimits> {
+        let link = self.core.router.route(self.read_from, None, Instant::now());
+        limits(link.channel(), self.core.attempt_timeout()).await
     }
 
     /// Waits until the endpoints lead to another cluster than at first, as they do after a restore or a forced recovery.

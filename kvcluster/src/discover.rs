@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use proto::v1::cluster_client::ClusterClient;
-use proto::v1::{GetClusterRequest, GetClusterResponse, GetProgressRequest};
+use proto::v1::{GetClusterRequest, GetClusterResponse, GetProgressRequest, RequestLimits};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tonic::Code;
+use tonic::transport::Channel;
 
 use crate::error::status_message;
 use crate::link::{Link, Reach};
@@ -120,6 +121,17 @@ async fn is_split(link: &Link) -> bool {
     let mut cluster = ClusterClient::new(link.channel());
     let response = tokio::time::timeout(timeout_for(link), cluster.get_progress(GetProgressRequest {})).await;
     matches!(response, Ok(Ok(progress)) if progress.get_ref().split)
+}
+
+/// Asks a node for its limits. Returns `None` if it does not respond in time, or is older than version 0.3.0.
+pub(crate) async fn limits(channel: Channel, timeout: Duration) -> Option<RequestLimits> {
+    let mut cluster = ClusterClient::new(channel);
+    tokio::time::timeout(timeout, cluster.get_progress(GetProgressRequest {}))
+        .await
+        .ok()?
+        .ok()?
+        .get_ref()
+        .limits
 }
 
 /// Asks a node for the members that it knows.

@@ -61,7 +61,7 @@ pub use error::{Error, status_detail, status_message};
 pub use locks::{Lock, Observer};
 pub use proto::v1::{
     ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, Priority,
-    PutResponse, VersionedValue,
+    PutResponse, RequestLimits, VersionedValue,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use response::{ConditionFailure, ConditionalPutResponse, GetResponse, Row, ScanResponse, WriteResponse};

@@ -135,7 +135,7 @@ impl Service {
             );
         }
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
-        let store = Arc::new(ClusterStore::new(args.cluster().keep_cluster().connect().await?));
+        let store = Arc::new(ClusterStore::new(args.cluster().keep_cluster().connect().await?).await);
         let database = Database::new(store.clone(), rand::random());
         metrics.saw(Some(&database.refresh().await.map_err(Failure::Catalog)?));
         let connections = args.connections as usize;

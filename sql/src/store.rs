@@ -26,25 +26,25 @@ const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
 const HOLD_DELAY: Duration = Duration::from_secs(2);
 /// How long a hold lasts. It is renewed three times as often, and never released.
 const HOLD_TIME: Duration = Duration::from_secs(60);
-/// What a node calls the numbers that `batch_operations` limits.
-const COUNTS: [&str; 2] = ["the number of conditions", "the number of operations"];
 /// A write needs room for the version of the catalog, and for something else.
 const LEAST_OPERATIONS: usize = 2;
 
 /// A cluster as the store of a gateway.
 pub struct ClusterStore {
     client: Client,
-    /// How many operations a write may have. Nodes only tell their limit when a write exceeds it.
+    /// How many operations a write may have. It starts at the limit that one node reports. It falls if a write is refused
+    /// all the same, because a node has other settings by now, or is too old to report them.
     operations: AtomicUsize,
     throttle: Throttle,
     pub catalog_guard: CatalogGuard,
 }
 
 impl ClusterStore {
-    pub fn new(client: Client) -> Self {
+    pub async fn new(client: Client) -> Self {
+        let reported = client.limits().await.map_or(u64::MAX, |limits| limits.batch_operations);
         Self {
             client,
-            operations: Limits::default().operations.into(),
+            operations: usable_operations(reported).min(Limits::default().operations).into(),
             throttle: Throttle::default(),
             catalog_guard: CatalogGuard::default(),
         }
@@ -59,9 +59,9 @@ impl ClusterStore {
     }
 
     /// Adopts the nodes' limit, which a write with this many changes has exceeded. If only its conditions did, the next
-    /// try merges its reads until they fit.
+    /// attempt merges its reads until they fit.
     fn learn_limit(&self, limit: u64, changes: usize) -> Result<Outcome> {
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX).max(LEAST_OPERATIONS);
+        let limit = usable_operations(limit);
         if self.operations.fetch_min(limit, Relaxed) > limit && changes <= limit {
             return Ok(Outcome::Rejected);
         }
@@ -159,7 +159,7 @@ impl Store for ClusterStore {
         &self,
         Write { conditions, changes, priority, frees_space }: Write,
     ) -> BoxFuture<'_, Result<Outcome>> {
-        let count = changes.len();
+        let (condition_count, change_count) = (conditions.len(), changes.len());
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
         let write = to_write(conditions, changes, frees_space);
@@ -175,8 +175,12 @@ impl Store for ClusterStore {
                     }
                     Ok(outcome(&response))
                 }
-                Err(kvcluster::Error::TooLarge { what, limit, .. }) if COUNTS.contains(&&*what) => {
-                    self.learn_limit(limit, count)
+                // The size that the node has refused shows what it has counted. Should another size be equal by chance,
+                // later writes only have fewer operations than they could.
+                Err(kvcluster::Error::TooLarge { size, limit, .. })
+                    if [condition_count as u64, change_count as u64].contains(&size) =>
+                {
+                    self.learn_limit(limit, change_count)
                 }
                 Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
                 Err(kvcluster::Error::CommitUnknown { write, .. }) => {
@@ -281,6 +285,10 @@ fn to_write(
         None => write.delete(key),
     });
     if frees_space { write.freeing_space() } else { write }
+}
+
+fn usable_operations(limit: u64) -> usize {
+    usize::try_from(limit).unwrap_or(usize::MAX).max(LEAST_OPERATIONS)
 }
 
 fn to_client(Priority { age, id }: Priority) -> kvcluster::Priority {

@@ -278,7 +278,9 @@ type GetProgressResponse struct {
 	// For people: each certificate of this node that expires soon or cannot work. The wording may change.
 	CertificateWarnings []string `protobuf:"bytes,11,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
 	// Whether the etcd keyspace has ever had a key.
-	UsesEtcd      bool `protobuf:"varint,12,opt,name=uses_etcd,json=usesEtcd,proto3" json:"uses_etcd,omitempty"`
+	UsesEtcd bool `protobuf:"varint,12,opt,name=uses_etcd,json=usesEtcd,proto3" json:"uses_etcd,omitempty"`
+	// The limits that this node applies to requests. Absent before version 0.3.0.
+	Limits        *RequestLimits `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +399,86 @@ func (x *GetProgressResponse) GetUsesEtcd() bool {
 	return false
 }
 
+func (x *GetProgressResponse) GetLimits() *RequestLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// The limits of requests that a node's settings choose. Other nodes may have other settings.
+type RequestLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The maximum size of a key, in bytes.
+	KeyBytes uint64 `protobuf:"varint,1,opt,name=key_bytes,json=keyBytes,proto3" json:"key_bytes,omitempty"`
+	// The maximum size of a value, in bytes.
+	ValueBytes uint64 `protobuf:"varint,2,opt,name=value_bytes,json=valueBytes,proto3" json:"value_bytes,omitempty"`
+	// The maximum size of all keys and values in one request, in bytes.
+	RequestBytes uint64 `protobuf:"varint,3,opt,name=request_bytes,json=requestBytes,proto3" json:"request_bytes,omitempty"`
+	// The maximum number of operations in one write, and also the maximum number of its conditions.
+	BatchOperations uint64 `protobuf:"varint,4,opt,name=batch_operations,json=batchOperations,proto3" json:"batch_operations,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *RequestLimits) Reset() {
+	*x = RequestLimits{}
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestLimits) ProtoMessage() {}
+
+func (x *RequestLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestLimits.ProtoReflect.Descriptor instead.
+func (*RequestLimits) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RequestLimits) GetKeyBytes() uint64 {
+	if x != nil {
+		return x.KeyBytes
+	}
+	return 0
+}
+
+func (x *RequestLimits) GetValueBytes() uint64 {
+	if x != nil {
+		return x.ValueBytes
+	}
+	return 0
+}
+
+func (x *RequestLimits) GetRequestBytes() uint64 {
+	if x != nil {
+		return x.RequestBytes
+	}
+	return 0
+}
+
+func (x *RequestLimits) GetBatchOperations() uint64 {
+	if x != nil {
+		return x.BatchOperations
+	}
+	return 0
+}
+
 // The failures that a cluster survives. Administrators get the details from Admin.NodeStatus.
 type ToleranceSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -414,7 +496,7 @@ type ToleranceSummary struct {
 
 func (x *ToleranceSummary) Reset() {
 	*x = ToleranceSummary{}
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +508,7 @@ func (x *ToleranceSummary) String() string {
 func (*ToleranceSummary) ProtoMessage() {}
 
 func (x *ToleranceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +521,7 @@ func (x *ToleranceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToleranceSummary.ProtoReflect.Descriptor instead.
 func (*ToleranceSummary) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ToleranceSummary) GetFailures() uint32 {
@@ -481,7 +563,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +575,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +588,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRoutesRequest) GetKnownVersion() uint64 {
@@ -532,7 +614,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +626,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +639,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetRoutesResponse) GetVersion() uint64 {
@@ -588,7 +670,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +682,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_kvcluster_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +695,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_kvcluster_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Route) GetStart() []byte {
@@ -648,7 +730,7 @@ const file_kvcluster_v1_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05voter\x18\x02 \x01(\bR\x05voter\x12%\n" +
 	"\x0eclient_address\x18\x03 \x01(\tR\rclientAddress\"\x14\n" +
-	"\x12GetProgressRequest\"\xfa\x03\n" +
+	"\x12GetProgressRequest\"\xaf\x04\n" +
 	"\x13GetProgressResponse\x12%\n" +
 	"\x0esnapshot_bytes\x18\x01 \x01(\x04R\rsnapshotBytes\x126\n" +
 	"\x17snapshot_expected_bytes\x18\x02 \x01(\x04R\x15snapshotExpectedBytes\x12\x16\n" +
@@ -662,7 +744,14 @@ const file_kvcluster_v1_cluster_proto_rawDesc = "" +
 	"\x11tolerance_pending\x18\n" +
 	" \x01(\bR\x10tolerancePending\x121\n" +
 	"\x14certificate_warnings\x18\v \x03(\tR\x13certificateWarnings\x12\x1b\n" +
-	"\tuses_etcd\x18\f \x01(\bR\busesEtcd\"\x98\x01\n" +
+	"\tuses_etcd\x18\f \x01(\bR\busesEtcd\x123\n" +
+	"\x06limits\x18\r \x01(\v2\x1b.kvcluster.v1.RequestLimitsR\x06limits\"\x9d\x01\n" +
+	"\rRequestLimits\x12\x1b\n" +
+	"\tkey_bytes\x18\x01 \x01(\x04R\bkeyBytes\x12\x1f\n" +
+	"\vvalue_bytes\x18\x02 \x01(\x04R\n" +
+	"valueBytes\x12#\n" +
+	"\rrequest_bytes\x18\x03 \x01(\x04R\frequestBytes\x12)\n" +
+	"\x10batch_operations\x18\x04 \x01(\x04R\x0fbatchOperations\"\x98\x01\n" +
 	"\x10ToleranceSummary\x12\x1a\n" +
 	"\bfailures\x18\x01 \x01(\rR\bfailures\x12\x1d\n" +
 	"\n" +
@@ -695,33 +784,35 @@ func file_kvcluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_cluster_proto_rawDescData
 }
 
-var file_kvcluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_kvcluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_kvcluster_v1_cluster_proto_goTypes = []any{
 	(*GetClusterRequest)(nil),   // 0: kvcluster.v1.GetClusterRequest
 	(*GetClusterResponse)(nil),  // 1: kvcluster.v1.GetClusterResponse
 	(*ClusterMember)(nil),       // 2: kvcluster.v1.ClusterMember
 	(*GetProgressRequest)(nil),  // 3: kvcluster.v1.GetProgressRequest
 	(*GetProgressResponse)(nil), // 4: kvcluster.v1.GetProgressResponse
-	(*ToleranceSummary)(nil),    // 5: kvcluster.v1.ToleranceSummary
-	(*GetRoutesRequest)(nil),    // 6: kvcluster.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),   // 7: kvcluster.v1.GetRoutesResponse
-	(*Route)(nil),               // 8: kvcluster.v1.Route
+	(*RequestLimits)(nil),       // 5: kvcluster.v1.RequestLimits
+	(*ToleranceSummary)(nil),    // 6: kvcluster.v1.ToleranceSummary
+	(*GetRoutesRequest)(nil),    // 7: kvcluster.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),   // 8: kvcluster.v1.GetRoutesResponse
+	(*Route)(nil),               // 9: kvcluster.v1.Route
 }
 var file_kvcluster_v1_cluster_proto_depIdxs = []int32{
 	2, // 0: kvcluster.v1.GetClusterResponse.members:type_name -> kvcluster.v1.ClusterMember
-	5, // 1: kvcluster.v1.GetProgressResponse.tolerance:type_name -> kvcluster.v1.ToleranceSummary
-	8, // 2: kvcluster.v1.GetRoutesResponse.routes:type_name -> kvcluster.v1.Route
-	0, // 3: kvcluster.v1.Cluster.GetCluster:input_type -> kvcluster.v1.GetClusterRequest
-	3, // 4: kvcluster.v1.Cluster.GetProgress:input_type -> kvcluster.v1.GetProgressRequest
-	6, // 5: kvcluster.v1.Cluster.GetRoutes:input_type -> kvcluster.v1.GetRoutesRequest
-	1, // 6: kvcluster.v1.Cluster.GetCluster:output_type -> kvcluster.v1.GetClusterResponse
-	4, // 7: kvcluster.v1.Cluster.GetProgress:output_type -> kvcluster.v1.GetProgressResponse
-	7, // 8: kvcluster.v1.Cluster.GetRoutes:output_type -> kvcluster.v1.GetRoutesResponse
-	6, // [6:9] is the sub-list for method output_type
-	3, // [3:6] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6, // 1: kvcluster.v1.GetProgressResponse.tolerance:type_name -> kvcluster.v1.ToleranceSummary
+	5, // 2: kvcluster.v1.GetProgressResponse.limits:type_name -> kvcluster.v1.RequestLimits
+	9, // 3: kvcluster.v1.GetRoutesResponse.routes:type_name -> kvcluster.v1.Route
+	0, // 4: kvcluster.v1.Cluster.GetCluster:input_type -> kvcluster.v1.GetClusterRequest
+	3, // 5: kvcluster.v1.Cluster.GetProgress:input_type -> kvcluster.v1.GetProgressRequest
+	7, // 6: kvcluster.v1.Cluster.GetRoutes:input_type -> kvcluster.v1.GetRoutesRequest
+	1, // 7: kvcluster.v1.Cluster.GetCluster:output_type -> kvcluster.v1.GetClusterResponse
+	4, // 8: kvcluster.v1.Cluster.GetProgress:output_type -> kvcluster.v1.GetProgressResponse
+	8, // 9: kvcluster.v1.Cluster.GetRoutes:output_type -> kvcluster.v1.GetRoutesResponse
+	7, // [7:10] is the sub-list for method output_type
+	4, // [4:7] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_cluster_proto_init() }
@@ -735,7 +826,7 @@ func file_kvcluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_cluster_proto_rawDesc), len(file_kvcluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

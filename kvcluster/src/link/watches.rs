@@ -2,6 +2,7 @@
 //! nobody reads cannot hold up a call.
 
 use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
 use proto::v1::kv_client::KvClient;
 use proto::v1::{WatchRequest, WatchResponse};
@@ -9,14 +10,17 @@ use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{Cluster, MESSAGE_BYTES, Route, introduced};
+use crate::discover::limits;
 use crate::error::Error;
 use crate::lock;
 use crate::token::authorization;
 
 /// The number of watches on one connection. Nodes accept 128 by default, and may still count some that were closed.
 const PER_CONNECTION: usize = 100;
-/// How a node names its own limit for that.
-const NODE_LIMIT: &str = "the number of watches on one connection";
+/// The default size of the longest key, in bytes. It is assumed of a node that does not report its limits.
+const DEFAULT_KEY_BYTES: u64 = 4 << 10;
+/// How long a node that has just responded may take to report its limits.
+const LIMITS_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP/2 flow-control window of a watch, which limits how much of it arrives unread.
 const STREAM_WINDOW: u32 = 256 << 10;
 /// Unread watches must never use up the window of their connection. It is far larger than all of theirs together,
@@ -73,11 +77,13 @@ impl Watches {
         let unreadable =
             |error: Error| Error::Unavailable { address: address.clone(), message: error.to_string() };
         let token = self.route.token_file().map(authorization).transpose().map_err(unreadable)?;
-        let connection = self.connection();
+        let (connection, bound_bytes) = (self.connection(), request.start.len().max(request.end.len()));
         let mut kv = KvClient::new(Channel::clone(&connection)).max_decoding_message_size(MESSAGE_BYTES);
         match kv.watch(introduced(request, &self.cluster, token)).await {
             Ok(opened) => Ok(Responses { address, stream: opened.into_inner(), _connection: connection }),
-            Err(status) => Err(self.refused(Error::from_status(&status, &address))),
+            Err(status) => {
+                Err(self.refused(Error::from_status(&status, &address), &connection, bound_bytes).await)
+            }
         }
     }
 
@@ -99,14 +105,23 @@ impl Watches {
     }
 
     /// Learns from a refusal if the node accepts fewer watches on a connection. Then another attempt will succeed.
-    fn refused(&self, error: Error) -> Error {
-        match &error {
-            Error::TooLarge { what, limit: limit @ 1.., .. } if what == NODE_LIMIT => {
-                lock(&self.pool).per_connection = (*limit).min(PER_CONNECTION as u64) as usize;
-                Error::Unavailable { address: self.address.clone(), message: error.to_string() }
-            }
-            _ => error,
+    ///
+    /// A node refuses the first watch that is too many, so it reports a size that exceeds the limit by one. A watch whose
+    /// longer bound has `bound_bytes` can also be refused because that bound is too long.
+    async fn refused(&self, error: Error, connection: &Channel, bound_bytes: usize) -> Error {
+        let Error::TooLarge { size, limit: limit @ 1.., .. } = error else { return error };
+        if size.checked_sub(limit) != Some(1) {
+            return error;
         }
+        if size == bound_bytes as u64 {
+            let limits = limits(connection.clone(), LIMITS_TIMEOUT).await;
+            // A bound may be one byte longer than a key.
+            if limit - 1 == limits.map_or(DEFAULT_KEY_BYTES, |limits| limits.key_bytes) {
+                return error;
+            }
+        }
+        lock(&self.pool).per_connection = limit.min(PER_CONNECTION as u64) as usize;
+        Error::Unavailable { address: self.address.clone(), message: error.to_string() }
     }
 }
 

@@ -182,11 +182,12 @@ impl Transaction {
         let noted = self
             .claims
             .expect(write.operations.iter().flat_map(|of| &of.kind).map(|kind| kind.key().clone()));
+        let (conditions, operations) = (write.conditions.len(), write.operations.len());
         let response = self.snapshot.client.commit(self.claims.priority, write).await;
         if !matches!(response, Err(Error::Conflict { .. })) {
             self.claims.forget(|key| noted.contains(key));
         }
-        let response = response.map_err(reworded)?;
+        let response = response.map_err(|error| reworded(error, conditions, operations))?;
         if response.failure.is_some() {
             let message = "a condition of the transaction failed without a conflict".to_owned();
             return Err(Error::Unexpected { address: "the leader".to_owned(), message });
@@ -215,13 +216,16 @@ impl Transaction {
 }
 
 /// Names a limit in terms of the transaction, whose author never saw its conditions and operations.
-fn reworded(error: Error) -> Error {
-    let Error::TooLarge { what, size, limit } = error else { return error };
-    let what = match what.as_str() {
-        "the number of conditions" => "the number of keys and spans that the transaction reads",
-        "the number of operations" => "the number of keys and spans that the transaction writes",
-        "the request" => "the transaction",
-        other => other,
+///
+/// A node reports the size that it has refused, which shows whether it has counted the conditions or the operations.
+fn reworded(error: Error, conditions: usize, operations: usize) -> Error {
+    let Error::TooLarge { size, limit, .. } = error else { return error };
+    let what = if size == conditions as u64 {
+        "the number of keys and spans that the transaction reads"
+    } else if size == operations as u64 {
+        "the number of keys and spans that the transaction writes"
+    } else {
+        return error;
     };
     Error::TooLarge { what: what.to_owned(), size, limit }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proto::v1::cluster_server::Cluster;
 use proto::v1::{
     ClusterMember, GetClusterRequest, GetClusterResponse, GetProgressRequest, GetProgressResponse,
-    GetRoutesRequest, GetRoutesResponse,
+    GetRoutesRequest, GetRoutesResponse, RequestLimits,
 };
 use raft::{MemberRole, RoleKind};
 use store::command::request::RequestError;
@@ -14,6 +14,7 @@ use tonic::{Request, Response, Status};
 
 use super::routes::ClientRoutes;
 use crate::admin::tolerance;
+use crate::config::Config;
 use crate::errors;
 use crate::guard::Call;
 use crate::hex;
@@ -28,18 +29,25 @@ pub struct ClusterService {
     book: AddressBook,
     routes: ClientRoutes,
     applied: Arc<Applied>,
+    limits: RequestLimits,
 }
 
 impl ClusterService {
     /// Reports what the node of `handle` knows.
     #[must_use]
-    pub fn new(handle: &Handle, book: AddressBook) -> Self {
+    pub fn new(handle: &Handle, book: AddressBook, config: &Config) -> Self {
         Self {
             summary: handle.summary(),
             snapshots: handle.snapshots(),
             book,
             routes: ClientRoutes::default(),
             applied: Arc::clone(&handle.applied),
+            limits: RequestLimits {
+                key_bytes: config.key_bytes.0 as u64,
+                value_bytes: config.value_bytes.0 as u64,
+                request_bytes: config.request_bytes.0 as u64,
+                batch_operations: config.batch_operations as u64,
+            },
         }
     }
 
@@ -101,6 +109,7 @@ impl Cluster for ClusterService {
             tolerance_pending: summary.role == Some(RoleKind::Leader) && summary.tolerance.is_none(),
             tolerance: summary.tolerance.map(|of| tolerance::describe(&of).summary()),
             uses_etcd: self.applied.etcd().revisions.has_history(),
+            limits: Some(self.limits),
         }))
     }
 

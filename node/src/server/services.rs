@@ -206,7 +206,7 @@ fn serve_clients_on<C: Stream<Item = Accepted> + Send>(
 ) -> impl Future<Output = io::Result<()>> + Send + use<C> {
     let most = config.message_bytes.0;
     let kv = kv(config, runtime, parts);
-    let cluster = ClusterService::new(&parts.handle, parts.book.clone());
+    let cluster = ClusterService::new(&parts.handle, parts.book.clone(), config);
     let cluster = ClusterServer::new(cluster).max_decoding_message_size(most);
     let (reporter, health) = tonic_health::server::health_reporter();
     let health = health.max_decoding_message_size(most);
@@ -311,7 +311,7 @@ async fn show_health(
 /// Returns the services that the port for peers shares with the socket file.
 fn administration(config: &Config, parts: &Parts) -> Routes {
     let (handle, addresses, readiness) = (parts.handle.clone(), parts.book.clone(), parts.readiness.clone());
-    let cluster = ClusterService::new(&handle, addresses.clone());
+    let cluster = ClusterService::new(&handle, addresses.clone(), config);
     Routes::new(AdminServer::new(AdminService {
         handle,
         addresses,

@@ -116,19 +116,34 @@ async fn tables_come_back_whole_from_a_backup() {
 
 #[tokio::test]
 async fn smaller_limit_of_the_nodes_is_adopted() {
-    let flags = vec!["--batch-operations=1000".to_owned()];
-    let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
+    let mut cluster = Cluster::start(1, Options::default()).await;
+    // These gateways are told the default limit, and have to learn the smaller limit from refused writes.
     let (first, second) = (Gateway::start(&cluster, &[]).await, Gateway::start(&cluster, &[]).await);
+    let third = Gateway::start(&cluster, &[]).await;
+    let node = cluster.node_mut(1);
+    node.stop().await;
+    node.options.flags.push("--batch-operations=1000".to_owned());
+    node.start();
+    cluster.leader().await;
     let mut connection = first.connect().await;
     connection.rows("CREATE TABLE t (id int PRIMARY KEY)").await;
     connection.rows("INSERT INTO t SELECT generate_series(1, 1001)").await;
     // The first write of this gateway is too large even for the limit that it assumes.
-    let third = Gateway::start(&cluster, &[]).await;
     third.connect().await.rows("INSERT INTO t SELECT generate_series(2000, 12000)").await;
     // It reads more keys than a write has conditions.
     let sql = "INSERT INTO t SELECT -count(*) FROM t WHERE id = ANY (ARRAY(SELECT generate_series(1, 1500)))";
     second.connect().await.rows(sql).await;
     assert_eq!(connection.rows("SELECT count(*), min(id) FROM t").await, ["11003|-1001"]);
+}
+
+#[tokio::test]
+async fn nodes_report_their_limits() {
+    let flags = vec!["--batch-operations=1000".to_owned(), "--key-bytes=2KiB".to_owned()];
+    let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
+    let limits = client(&cluster).await.limits().await.unwrap();
+    assert_eq!((limits.batch_operations, limits.key_bytes), (1000, 2048));
+    let gateway = Gateway::start(&cluster, &[]).await;
+    gateway.connect().await.rows("CREATE TABLE t AS SELECT generate_series(1, 1001)").await;
 }
 
 #[tokio::test]

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akvcluster/v1/cluster.proto\x12\x0ckvcluster.v1\"\x13\n\x11GetClusterRequest\"\x9d\x01\n\x12GetClusterResponse\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x0e\n\x06leader\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12,\n\x07members\x18\x05 \x03(\x0b\x32\x1b.kvcluster.v1.ClusterMember\x12\x19\n\x11\x61pplied_timestamp\x18\x06 \x01(\x04\"D\n\rClusterMember\x12\x0c\n\x04node\x18\x01 \x01(\x04\x12\r\n\x05voter\x18\x02 \x01(\x08\x12\x16\n\x0e\x63lient_address\x18\x03 \x01(\t\"\x14\n\x12GetProgressRequest\"\xcc\x02\n\x13GetProgressResponse\x12\x16\n\x0esnapshot_bytes\x18\x01 \x01(\x04\x12\x1f\n\x17snapshot_expected_bytes\x18\x02 \x01(\x04\x12\x0e\n\x06ranges\x18\x03 \x01(\r\x12\x19\n\x11leaderless_ranges\x18\x04 \x01(\r\x12\x15\n\rranges_behind\x18\x05 \x01(\r\x12\x10\n\x08replicas\x18\x06 \x01(\r\x12\r\n\x05split\x18\x07 \x01(\x08\x12\x1a\n\x12unavailable_ranges\x18\x08 \x01(\r\x12\x31\n\ttolerance\x18\t \x01(\x0b\x32\x1e.kvcluster.v1.ToleranceSummary\x12\x19\n\x11tolerance_pending\x18\n \x01(\x08\x12\x1c\n\x14\x63\x65rtificate_warnings\x18\x0b \x03(\t\x12\x11\n\tuses_etcd\x18\x0c \x01(\x08\"g\n\x10ToleranceSummary\x12\x10\n\x08\x66\x61ilures\x18\x01 \x01(\r\x12\x12\n\nlimited_by\x18\x02 \x01(\t\x12\x14\n\x0cneeded_zones\x18\x03 \x03(\t\x12\x17\n\x0fshort_of_copies\x18\x04 \x01(\r\")\n\x10GetRoutesRequest\x12\x15\n\rknown_version\x18\x01 \x01(\x04\"I\n\x11GetRoutesResponse\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12#\n\x06routes\x18\x02 \x03(\x0b\x32\x13.kvcluster.v1.Route\"&\n\x05Route\x12\r\n\x05start\x18\x01 \x01(\x0c\x12\x0e\n\x06leader\x18\x02 \x01(\x04\x32\xfc\x01\n\x07\x43luster\x12O\n\nGetCluster\x12\x1f.kvcluster.v1.GetClusterRequest\x1a .kvcluster.v1.GetClusterResponse\x12R\n\x0bGetProgress\x12 .kvcluster.v1.GetProgressRequest\x1a!.kvcluster.v1.GetProgressResponse\x12L\n\tGetRoutes\x12\x1e.kvcluster.v1.GetRoutesRequest\x1a\x1f.kvcluster.v1.GetRoutesResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akvcluster/v1/cluster.proto\x12\x0ckvcluster.v1\"\x13\n\x11GetClusterRequest\"\x9d\x01\n\x12GetClusterResponse\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x0e\n\x06leader\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12,\n\x07members\x18\x05 \x03(\x0b\x32\x1b.kvcluster.v1.ClusterMember\x12\x19\n\x11\x61pplied_timestamp\x18\x06 \x01(\x04\"D\n\rClusterMember\x12\x0c\n\x04node\x18\x01 \x01(\x04\x12\r\n\x05voter\x18\x02 \x01(\x08\x12\x16\n\x0e\x63lient_address\x18\x03 \x01(\t\"\x14\n\x12GetProgressRequest\"\xf9\x02\n\x13GetProgressResponse\x12\x16\n\x0esnapshot_bytes\x18\x01 \x01(\x04\x12\x1f\n\x17snapshot_expected_bytes\x18\x02 \x01(\x04\x12\x0e\n\x06ranges\x18\x03 \x01(\r\x12\x19\n\x11leaderless_ranges\x18\x04 \x01(\r\x12\x15\n\rranges_behind\x18\x05 \x01(\r\x12\x10\n\x08replicas\x18\x06 \x01(\r\x12\r\n\x05split\x18\x07 \x01(\x08\x12\x1a\n\x12unavailable_ranges\x18\x08 \x01(\r\x12\x31\n\ttolerance\x18\t \x01(\x0b\x32\x1e.kvcluster.v1.ToleranceSummary\x12\x19\n\x11tolerance_pending\x18\n \x01(\x08\x12\x1c\n\x14\x63\x65rtificate_warnings\x18\x0b \x03(\t\x12\x11\n\tuses_etcd\x18\x0c \x01(\x08\x12+\n\x06limits\x18\r \x01(\x0b\x32\x1b.kvcluster.v1.RequestLimits\"h\n\rRequestLimits\x12\x11\n\tkey_bytes\x18\x01 \x01(\x04\x12\x13\n\x0bvalue_bytes\x18\x02 \x01(\x04\x12\x15\n\rrequest_bytes\x18\x03 \x01(\x04\x12\x18\n\x10\x62\x61tch_operations\x18\x04 \x01(\x04\"g\n\x10ToleranceSummary\x12\x10\n\x08\x66\x61ilures\x18\x01 \x01(\r\x12\x12\n\nlimited_by\x18\x02 \x01(\t\x12\x14\n\x0cneeded_zones\x18\x03 \x03(\t\x12\x17\n\x0fshort_of_copies\x18\x04 \x01(\r\")\n\x10GetRoutesRequest\x12\x15\n\rknown_version\x18\x01 \x01(\x04\"I\n\x11GetRoutesResponse\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12#\n\x06routes\x18\x02 \x03(\x0b\x32\x13.kvcluster.v1.Route\"&\n\x05Route\x12\r\n\x05start\x18\x01 \x01(\x0c\x12\x0e\n\x06leader\x18\x02 \x01(\x04\x32\xfc\x01\n\x07\x43luster\x12O\n\nGetCluster\x12\x1f.kvcluster.v1.GetClusterRequest\x1a .kvcluster.v1.GetClusterResponse\x12R\n\x0bGetProgress\x12 .kvcluster.v1.GetProgressRequest\x1a!.kvcluster.v1.GetProgressResponse\x12L\n\tGetRoutes\x12\x1e.kvcluster.v1.GetRoutesRequest\x1a\x1f.kvcluster.v1.GetRoutesResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -40,15 +40,17 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_GETPROGRESSREQUEST']._serialized_start=295
   _globals['_GETPROGRESSREQUEST']._serialized_end=315
   _globals['_GETPROGRESSRESPONSE']._serialized_start=318
-  _globals['_GETPROGRESSRESPONSE']._serialized_end=650
-  _globals['_TOLERANCESUMMARY']._serialized_start=652
-  _globals['_TOLERANCESUMMARY']._serialized_end=755
-  _globals['_GETROUTESREQUEST']._serialized_start=757
-  _globals['_GETROUTESREQUEST']._serialized_end=798
-  _globals['_GETROUTESRESPONSE']._serialized_start=800
-  _globals['_GETROUTESRESPONSE']._serialized_end=873
-  _globals['_ROUTE']._serialized_start=875
-  _globals['_ROUTE']._serialized_end=913
-  _globals['_CLUSTER']._serialized_start=916
-  _globals['_CLUSTER']._serialized_end=1168
+  _globals['_GETPROGRESSRESPONSE']._serialized_end=695
+  _globals['_REQUESTLIMITS']._serialized_start=697
+  _globals['_REQUESTLIMITS']._serialized_end=801
+  _globals['_TOLERANCESUMMARY']._serialized_start=803
+  _globals['_TOLERANCESUMMARY']._serialized_end=906
+  _globals['_GETROUTESREQUEST']._serialized_start=908
+  _globals['_GETROUTESREQUEST']._serialized_end=949
+  _globals['_GETROUTESRESPONSE']._serialized_start=951
+  _globals['_GETROUTESRESPONSE']._serialized_end=1024
+  _globals['_ROUTE']._serialized_start=1026
+  _globals['_ROUTE']._serialized_end=1064
+  _globals['_CLUSTER']._serialized_start=1067
+  _globals['_CLUSTER']._serialized_end=1319
 # @@protoc_insertion_point(module_scope)

@@ -146,6 +146,7 @@ class GetProgressResponse(_message.Message):
     TOLERANCE_PENDING_FIELD_NUMBER: _builtins.int
     CERTIFICATE_WARNINGS_FIELD_NUMBER: _builtins.int
     USES_ETCD_FIELD_NUMBER: _builtins.int
+    LIMITS_FIELD_NUMBER: _builtins.int
     snapshot_bytes: _builtins.int
     """While this node is copying the data from another member: how much of them is here, in bytes."""
     snapshot_expected_bytes: _builtins.int
@@ -176,6 +177,10 @@ class GetProgressResponse(_message.Message):
     def certificate_warnings(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """For people: each certificate of this node that expires soon or cannot work. The wording may change."""
 
+    @_builtins.property
+    def limits(self) -> Global___RequestLimits:
+        """The limits that this node applies to requests. Absent before version 0.3.0."""
+
     def __init__(
         self,
         *,
@@ -191,14 +196,49 @@ class GetProgressResponse(_message.Message):
         tolerance_pending: _builtins.bool = ...,
         certificate_warnings: _abc.Iterable[_builtins.str] | None = ...,
         uses_etcd: _builtins.bool = ...,
+        limits: Global___RequestLimits | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["tolerance", b"tolerance"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["limits", b"limits", "tolerance", b"tolerance"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate_warnings", b"certificate_warnings", "leaderless_ranges", b"leaderless_ranges", "ranges", b"ranges", "ranges_behind", b"ranges_behind", "replicas", b"replicas", "snapshot_bytes", b"snapshot_bytes", "snapshot_expected_bytes", b"snapshot_expected_bytes", "split", b"split", "tolerance", b"tolerance", "tolerance_pending", b"tolerance_pending", "unavailable_ranges", b"unavailable_ranges", "uses_etcd", b"uses_etcd"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate_warnings", b"certificate_warnings", "leaderless_ranges", b"leaderless_ranges", "limits", b"limits", "ranges", b"ranges", "ranges_behind", b"ranges_behind", "replicas", b"replicas", "snapshot_bytes", b"snapshot_bytes", "snapshot_expected_bytes", b"snapshot_expected_bytes", "split", b"split", "tolerance", b"tolerance", "tolerance_pending", b"tolerance_pending", "unavailable_ranges", b"unavailable_ranges", "uses_etcd", b"uses_etcd"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___GetProgressResponse: _TypeAlias = GetProgressResponse  # noqa: Y015
+
+@_typing.final
+class RequestLimits(_message.Message):
+    """The limits of requests that a node's settings choose. Other nodes may have other settings."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_BYTES_FIELD_NUMBER: _builtins.int
+    VALUE_BYTES_FIELD_NUMBER: _builtins.int
+    REQUEST_BYTES_FIELD_NUMBER: _builtins.int
+    BATCH_OPERATIONS_FIELD_NUMBER: _builtins.int
+    key_bytes: _builtins.int
+    """The maximum size of a key, in bytes."""
+    value_bytes: _builtins.int
+    """The maximum size of a value, in bytes."""
+    request_bytes: _builtins.int
+    """The maximum size of all keys and values in one request, in bytes."""
+    batch_operations: _builtins.int
+    """The maximum number of operations in one write, and also the maximum number of its conditions."""
+    def __init__(
+        self,
+        *,
+        key_bytes: _builtins.int = ...,
+        value_bytes: _builtins.int = ...,
+        request_bytes: _builtins.int = ...,
+        batch_operations: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["batch_operations", b"batch_operations", "key_bytes", b"key_bytes", "request_bytes", b"request_bytes", "value_bytes", b"value_bytes"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RequestLimits: _TypeAlias = RequestLimits  # noqa: Y015
 
 @_typing.final
 class ToleranceSummary(_message.Message):
