@@ -12,10 +12,10 @@ WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --release --package kvctl --package sql --package operator \
+    cargo build --locked --profile dist --package kvctl --package sql --package operator \
     && mkdir /programs \
     && for program in kvctl kv-sql kv-operator; do \
-         strip --strip-debug -o "/programs/$program" "target/release/$program"; \
+         strip --strip-debug -o "/programs/$program" "target/dist/$program"; \
        done
 
 FROM build AS build-node
@@ -23,12 +23,12 @@ ARG PGO=true
 # How many large pieces of RocksDB are compiled at once.
 ARG JOBS=4
 # Speeds RocksDB up in the same ways as dev/rocksdb, where that is not used.
-ENV CXXFLAGS="-fno-semantic-interposition -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
+ENV CXXFLAGS="-fno-semantic-interposition -include /src/crates/rocksdb-ext/include/build_flags.h"
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     case "$PGO" in \
       true) program=$(KVCLUSTER_CACHE=/src/target/cache dev/pgo) ;; \
-      false) cargo build --locked --release --package node && program=target/release/kv-node ;; \
+      false) cargo build --locked --profile dist --package node && program=target/dist/kv-node ;; \
       *) echo "PGO is \"$PGO\", but must be true or false" >&2; exit 1 ;; \
     esac \
     && strip --strip-debug -o /programs/kv-node "$program"

@@ -5,12 +5,18 @@ FAULTS ?= 50
 FUZZ_SECONDS = $(or $(SECONDS),60)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-e2e test-elle test-disks soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
+.PHONY: help install dist demo check test test-e2e test-elle test-disks soak bench bench-measures bench-full bench-core fuzz lint fmt clean-cache
 
 help: ## show this help
 	@echo "KvCluster: a strongly consistent key-value store for Kubernetes"
 	@echo
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1|\2/p' Makefile | awk -F'|' '{ printf "%-22s %s\n", $$1, $$2 }'
+
+install: ## build kv-node, kvctl and kv-sql, and install them into BINDIR, by default ~/.cargo/bin
+	@dev/install $(if $(BINDIR),"$(BINDIR)")
+
+dist: ## build an archive of the programs, the images and the packaged chart, with full optimisation
+	@dev/dist
 
 check: ## for everyday work: lints, all but the slow tests, and short simulations
 	@dev/test --quick
@@ -54,7 +60,7 @@ bench-full: ## run all benchmarks in full length: about a day (root)
 	@dev/bench memory
 
 bench-core: ## benchmark the consensus core alone
-	@dev/cargo run --locked -p raft --example bench
+	@dev/cargo run --locked --profile dist -p raft --example bench
 
 fuzz: ## run each fuzz target for SECONDS=60
 	@dev/fuzz $(FUZZ_SECONDS)

@@ -28,20 +28,18 @@ JOBS=${JOBS:-$(nproc 2>/dev/null || echo 2)}
 # shellcheck disable=SC2034
 WORKSPACE=(--workspace --locked --features e2e-tests/kubernetes)
 
-# use_rocksdb SUBCOMMAND: if this cargo subcommand compiles, points it to a RocksDB that dev/rocksdb has built, which is
-# faster than letting the crate build it. Does nothing if ROCKSDB_LIB_DIR is already set.
-use_rocksdb() {
-  case "${1:-}" in
-    build | check | clippy | doc | nextest | run | test) ;;
-    *) return ;;
-  esac
-  if [ -n "${ROCKSDB_LIB_DIR:-}" ]; then return; fi
-  ROCKSDB_LIB_DIR=$(dev/rocksdb) || return
-  if [ -n "$ROCKSDB_LIB_DIR" ]; then export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1; fi
-}
+# shellcheck disable=SC2034
+VERSION=$(sed -n '/^version = /{s/.*"\(.*\)"/\1/p;q}' Cargo.toml)
 
+# cargo ARGUMENT...: points a command that compiles to a RocksDB from dev/rocksdb, which builds it much faster than the
+# crate would. ROCKSDB_LIB_DIR names another one.
 cargo() {
-  use_rocksdb "$@" && command cargo "$@"
+  local rocksdb=${ROCKSDB_LIB_DIR:-} variant=()
+  if [[ -z $rocksdb && ${1:-} =~ ^(build|check|clippy|doc|nextest|run|test)$ ]]; then
+    if [[ " $* " =~ \ --profile[\ =]dist\  ]]; then variant=(dist); fi
+    rocksdb=$(dev/rocksdb "${variant[@]}") || return
+  fi
+  if [ -n "$rocksdb" ]; then ROCKSDB_LIB_DIR=$rocksdb ROCKSDB_STATIC=1 command cargo "$@"; else command cargo "$@"; fi
 }
 
 fail() {

@@ -55,7 +55,7 @@ use_kube() {
 
 # image_name NAME [TAG]: prints the full name of an image. The default tag is the version in Cargo.toml.
 image_name() {
-  echo "${KVCLUSTER_REGISTRY:-localhost}/$1:${2:-$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -n 1)}"
+  echo "${KVCLUSTER_REGISTRY:-localhost}/$1:${2:-$VERSION}"
 }
 
 # load_image ARCHIVE IMAGE...: makes an image available to the nodes of the cluster, under all of its names.

@@ -1,5 +1,5 @@
 //! Measures the store of a single node, without a network. Each client waits for its response before it sends the next
-//! request: `cargo run --release -p node --example closed_loop -- --help`.
+//! request: `dev/cargo run --profile dist -p node --example closed_loop -- --help`.
 
 use std::cell::Cell;
 use std::error::Error;

@@ -29,7 +29,7 @@ impl BadSyncs {
             .args(["-e", "trace=fsync,fdatasync", "-e", &format!("inject=fsync,fdatasync:{what}")])
             .stdin(Stdio::null())
             .spawn()
-            .unwrap_or_else(|error| panic!("strace: {error}; run dev/setup"));
+            .unwrap_or_else(|error| panic!("strace: {error}; run dev/setup tests"));
         wait_until("strace traces every thread", async || is_traced(process).then_some(())).await;
         Self { strace }
     }

@@ -83,7 +83,7 @@ struct Recoveries;
 impl Simulation for Recoveries {
     type Mutant = Mutant;
 
-    const COMMAND: &str = "sim-recovery -- ";
+    const COMMAND: &str = "recovery ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 5_000;
 

@@ -8,7 +8,7 @@ pub fn faketime() -> Vec<(String, String)> {
     let folders = std::fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path());
     let mut paths =
         folders.chain(["/usr/lib".into()]).map(|folder| folder.join("faketime/libfaketimeMT.so.1"));
-    let library = paths.find(|path| path.exists()).expect("libfaketime is missing: run dev/setup");
+    let library = paths.find(|path| path.exists()).expect("libfaketime is missing: run dev/setup tests");
     [("LD_PRELOAD", library.to_str().unwrap()), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into()

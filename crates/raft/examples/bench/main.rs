@@ -1,7 +1,7 @@
 //! Measures the consensus core alone, in one thread of one process, without disk, network or state machine.
 //! Exits with code 1 if idle groups cost more than their limit.
 //!
-//! Run it with `make bench-core` or `dev/cargo run -p raft --example bench`. With the argument `idle`, it
+//! Run it with `make bench-core` or `dev/cargo run --profile dist -p raft --example bench`. With the argument `idle`, it
 //! measures only the idle groups.
 
 #![allow(

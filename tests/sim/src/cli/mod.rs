@@ -56,7 +56,7 @@ fn mutant_asked<S: Simulation>(name: Option<&str>) -> Option<Option<S::Mutant>> 
 
 /// Returns the command line that replays this job and prints every event.
 fn replay_command<S: Simulation>(job: &Job<S>) -> String {
-    let mut command = format!("dev/cargo run --locked -p {}replay {}", S::COMMAND, job.seed);
+    let mut command = format!("dev/sim {}replay {}", S::COMMAND, job.seed);
     if let Some((name, _)) = S::mutants().into_iter().find(|(_, mutant)| Some(*mutant) == job.mutant) {
         command += &format!(" --mutant {name}");
     }

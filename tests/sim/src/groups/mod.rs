@@ -48,7 +48,7 @@ pub struct Groups;
 impl Simulation for Groups {
     type Mutant = Mutant;
 
-    const COMMAND: &str = "sim -- ";
+    const COMMAND: &str = "";
     const LEAST: (u64, u64) = (300, 10);
     const MOST_SEEDS: u64 = 3_000;
 

@@ -13,7 +13,7 @@ pub trait Simulation: 'static {
     /// The bugs that can be planted.
     type Mutant: Copy + PartialEq + Debug + Send + Sync + 'static;
 
-    /// What stands between `cargo run -p` and the name of a command.
+    /// What stands between `dev/sim` and the name of a command.
     const COMMAND: &str;
     /// The minimum per seed, on average: operations checked, and faults injected.
     const LEAST: (u64, u64);

@@ -160,7 +160,7 @@ pub struct Nodes;
 impl Simulation for Nodes {
     type Mutant = Mutant;
 
-    const COMMAND: &str = "sim -- store ";
+    const COMMAND: &str = "store ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 20_000;
 

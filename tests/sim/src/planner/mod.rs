@@ -45,7 +45,7 @@ pub struct Clusters;
 impl Simulation for Clusters {
     type Mutant = Mutant;
 
-    const COMMAND: &str = "sim -- plan ";
+    const COMMAND: &str = "plan ";
     const LEAST: (u64, u64) = (100, 5);
     const MOST_SEEDS: u64 = 2_000;
 
