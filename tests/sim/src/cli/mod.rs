@@ -5,6 +5,7 @@ mod mutants;
 mod pool;
 mod replay;
 mod run;
+mod seeds;
 
 use clap::Subcommand;
 pub use explore::explore;
@@ -18,7 +19,7 @@ pub enum Command {
     Run(run::Arguments),
     /// Replay one seed and print every event.
     Replay(replay::Arguments),
-    /// Plant each known bug and count the seeds it takes to find it.
+    /// Plant each known bug, and check that a seed catches it.
     Mutants(mutants::Arguments),
 }
 
