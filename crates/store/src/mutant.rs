@@ -16,6 +16,12 @@ mutants::mutants! {
     OverlaySurvives,
     /// A new leader evaluates requests before its first entry is applied.
     EvaluatesBeforeNoop,
+    /// A leader serves writes before it has raised the cluster version to the oldest supported one.
+    ServesBelowMinimum,
+    /// A cluster only reaches the oldest supported version once all members have reported.
+    MinimumAwaitsAllMembers,
+    /// A node takes the envelopes of a program that does not know the oldest supported version.
+    OldPeerAccepted,
     /// A DeleteRange misses effects in flight.
     DeleteRangeMissesInFlight,
     /// A prescan misses changes that are applied between its steps.

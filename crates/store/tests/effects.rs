@@ -444,22 +444,6 @@ fn the_outcome_of_a_write_is_in_its_effects() {
     }
 }
 
-#[test]
-fn effects_unknown_to_the_first_release_need_a_newer_cluster_version() {
-    for (name, effects) in samples() {
-        let version = match encode(&effects)[1] {
-            ..=9 => ClusterVersion::FIRST,
-            10..=13 => ClusterVersion::SETTLES,
-            14..=16 => ClusterVersion::ACCESS,
-            35 => ClusterVersion::REGIONS,
-            36 => ClusterVersion::ETCD,
-            17..=21 | 27.. => ClusterVersion::RANGES,
-            22..=26 => ClusterVersion::TRANSACTIONS,
-        };
-        assert_eq!(effects.needed_version(), version, "{name}");
-    }
-}
-
 // ---- golden bytes -------------------------------------------------------------------------------------
 
 /// Returns an update with every part that one can have.
@@ -591,7 +575,6 @@ fn leases_have_kinds_that_earlier_programs_do_not_know() {
     let renewal = Effects { body: Body::KeepAlive(vec!["k".into()]), ..plain };
     assert!(matches!(content(&renewal)[..], [FORMAT, 32, .., 1, 1, b'k']));
     for effects in [leased, renewal] {
-        assert_eq!(effects.needed_version(), ClusterVersion::LEASES);
         assert_eq!(decode(&encode(&effects)), Ok(effects));
     }
 }
@@ -603,7 +586,6 @@ fn bookmarks_have_a_kind_that_earlier_programs_do_not_know() {
         Effects { body: Body::Bookmark { bookmark, expires: Timestamp(3) }, ..samples().swap_remove(0).1 };
     assert_eq!(content(&effects)[1], 33);
     assert!(content(&effects).ends_with(b"\x01n\x02\0\0\0\0\0\0\0\x01c\x03\0\0\0\0\0\0\0"));
-    assert_eq!(effects.needed_version(), ClusterVersion::BACKUPS);
     assert_eq!(decode(&encode(&effects)), Ok(effects));
 }
 
@@ -613,7 +595,7 @@ fn an_anchor_follows_the_body() {
     let anchored = Effects { anchor: Some(Bytes::from_static(b"b")), ..plain.clone() };
     let mut expected = [&content(&plain)[..], b"\x01b"].concat();
     expected[1] += 0x80;
-    assert_eq!((content(&anchored), anchored.needed_version()), (expected, ClusterVersion::RANGES));
+    assert_eq!(content(&anchored), expected);
 }
 
 #[test]

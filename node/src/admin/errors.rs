@@ -103,7 +103,6 @@ pub fn refused(
         AdminError::NoReplica { .. } => not_leader(message, None, address),
         AdminError::BecomingMember | AdminError::RangesBehind { .. } => not_now(message),
         AdminError::Member { .. }
-        | AdminError::NeedsUpgrade { .. }
         | AdminError::Placed { .. }
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }

@@ -113,13 +113,6 @@ impl Security for SecurityService {
                  `kvctl certs --member`, and restart each node with tls_dir",
             ));
         }
-        // An older leader would refuse every later change of such a policy.
-        let is_for_etcd = |verb| matches!(verb, pb::Verb::EtcdRead | pb::Verb::EtcdWrite);
-        if self.book.guard().precedes_etcd()
-            && policy.grants.iter().flat_map(pb::Grant::verbs).any(is_for_etcd)
-        {
-            return Err(errors::not_now("not all members know etcd-read and etcd-write: upgrade them first"));
-        }
         if gate.standing.is_certified && locks_out(&policy, call.caller()) {
             return Err(errors::impossible(format!(
                 "{} could not administer the cluster under this policy: apply it with an administrator's certificate",

@@ -13,7 +13,6 @@ use store::command::request::{self, RequestError, Requester, Response};
 use super::convert;
 use super::executor::{Executor, refusal};
 use super::method::Method;
-use super::older_leader::Doubt;
 use super::router::is_linearizable;
 use crate::errors;
 
@@ -47,19 +46,16 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
         };
         let (id, deadline_millis) = (self.id, self.millis_left());
         let item = |request| BatchItem { id, deadline_millis, request: Some(request) };
-        let doubt = Doubt::about(&request, &executor);
         if !executor.is_split() {
             // If another node leads by now, the client should learn that.
-            let then = self.then;
-            return forwarder
-                .forward(leader, &self.caller, item(request), move |response| then(doubt.explain(response)));
+            return forwarder.forward(leader, &self.caller, item(request), self.then);
         }
         let caller = self.caller.clone();
         forwarder.forward(leader, &caller, item(request.clone()), move |response| match &response.result {
             Some(ProtoResult::Error(ErrorDetail { kind: Some(Kind::NotLeader(named)), .. })) => {
                 self.redirect(NodeId(named.leader_node), request);
             }
-            _ => (self.then)(doubt.explain(response)),
+            _ => (self.then)(response),
         });
     }
 

@@ -10,7 +10,7 @@ use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
 use store::command::etcd::Command;
 use store::command::request::{RequestError, Requester};
-use store::types::{ClusterVersion, Owner};
+use store::types::Owner;
 use tokio::sync::watch;
 use tonic::Extensions;
 
@@ -220,10 +220,6 @@ impl Executor {
     /// Returns the cluster and the node id, if this node is a member.
     pub(super) fn member(&self) -> Option<(ClusterId, NodeId)> {
         self.0.summary.borrow().identity.member
-    }
-
-    pub(super) fn cluster_version(&self) -> Option<ClusterVersion> {
-        self.0.summary.borrow().cluster_version
     }
 
     /// Returns a barrier that is new enough for all responses of the store so far.

@@ -19,7 +19,6 @@ mod executor;
 mod forward;
 mod kv;
 mod method;
-mod older_leader;
 mod outgoing;
 mod router;
 mod routes;

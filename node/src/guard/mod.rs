@@ -29,7 +29,6 @@ use prost::Message;
 use proto::admin::v1::{Certificate, MemberTls, SecurityStatus, StoredPolicy};
 use raft::NodeId;
 use store::range::Policy;
-use store::types::ClusterVersion;
 use tls::certificates::{ANY_MEMBER, About, Role, member_name};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -93,12 +92,6 @@ impl Guard {
     /// Returns whether the store has applied a later policy than `version`.
     pub(crate) fn has_newer_rules(&self, version: u64) -> bool {
         self.0.applied.get().is_some_and(|applied| applied.borrow().version.0 > version)
-    }
-
-    /// Returns whether some member may be too old to know the verbs for etcd's keys.
-    pub(crate) fn precedes_etcd(&self) -> bool {
-        let version = self.0.summary.get().and_then(|summary| summary.borrow().cluster_version);
-        version.is_some_and(|version| version < ClusterVersion::ETCD)
     }
 
     /// Replaces the gate by one with the latest rules and a changed standing.

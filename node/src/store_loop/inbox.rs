@@ -402,7 +402,7 @@ mod tests {
 
     fn envelope() -> Input {
         let envelope = Envelope { header: Header::default(), messages: Vec::new() };
-        let supported = ClusterVersion::FIRST;
+        let supported = ClusterVersion::NEWEST;
         Input::Envelope(NodeEnvelope {
             envelope,
             clock_millis: 0,

@@ -69,10 +69,11 @@ impl RaftService {
         Ok(())
     }
 
-    /// Decodes an envelope, and checks that it belongs to the sender and receiver in the hello.
+    /// Decodes an envelope. It must come from a supported program, and have the sender and receiver of the hello.
     fn open(header: &Header, bytes: Bytes) -> Result<NodeEnvelope, Status> {
         let received = NodeEnvelope::decode(bytes)
             .map_err(|error| Status::invalid_argument(format!("invalid envelope: {error}")))?;
+        received.check_version().map_err(|error| Status::failed_precondition(error.to_string()))?;
         if received.envelope.header != *header {
             return Err(Status::invalid_argument(
                 "the sender or receiver of an envelope differs from the hello",

@@ -7,7 +7,7 @@ use proto::v1::{
     Attempt, CloseSessionRequest, OpenSessionRequest, PutRequest, SettleRequest, SettleResponse,
 };
 use rustix::process::Signal;
-use testing::{Cluster, Options, wait_until};
+use testing::{Cluster, Options};
 use tonic::transport::Channel;
 
 use crate::api::rig::{get, kind, one, put, put_if};
@@ -19,21 +19,6 @@ async fn open(kv: &mut KvClient<Channel>) -> u64 {
 async fn close(kv: &mut KvClient<Channel>, session: u64) -> Result<(), tonic::Status> {
     let request = CloseSessionRequest { session, ..CloseSessionRequest::default() };
     kv.close_session(request).await.map(drop)
-}
-
-/// Waits until the leader knows that all members support the newest calls.
-async fn newest(kv: &mut KvClient<Channel>) {
-    let session = open(kv).await;
-    wait_until("all members support the newest calls", async || {
-        match close(&mut kv.clone(), session).await {
-            Ok(()) => Some(()),
-            Err(refused) => {
-                assert!(matches!(kind(&refused), Kind::NeedsUpgrade(_)), "{refused:?}");
-                None
-            }
-        }
-    })
-    .await;
 }
 
 fn numbered(put: PutRequest, session: u64, number: u64) -> PutRequest {
@@ -52,7 +37,6 @@ async fn a_delayed_write_is_not_executed_after_it_was_settled() {
     let leader = cluster.leader().await.node;
     let follower = cluster.node(leader % 3 + 1);
     let (mut kv, mut hangs) = (cluster.node(leader).kv(), follower.kv());
-    newest(&mut kv).await;
     let session = open(&mut hangs).await;
     follower.signal(Signal::STOP);
     let old = numbered(put("key", "old"), session, 1);
@@ -73,7 +57,6 @@ async fn a_delayed_write_is_not_executed_after_it_was_settled() {
 #[tokio::test]
 async fn settling_an_executed_write_returns_its_answer() {
     let (_cluster, mut kv) = one().await;
-    newest(&mut kv).await;
     let session = open(&mut kv).await;
     let write = numbered(put("key", "1"), session, 1);
     let done = kv.put(write.clone()).await.unwrap().into_inner();
@@ -95,7 +78,6 @@ async fn abandoned_sessions_do_not_displace_active_ones() {
     let flags = ["--sessions", "10"].map(str::to_owned).to_vec();
     let cluster = Cluster::start(1, Options { flags, ..Options::default() }).await;
     let mut kv = cluster.node(1).kv();
-    newest(&mut kv).await;
     let session = open(&mut kv).await;
     for number in 1..=2 {
         kv.put(numbered(put("key", "mine"), session, number)).await.unwrap();

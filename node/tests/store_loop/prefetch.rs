@@ -13,7 +13,6 @@ use store::command::etcd::{self, Command};
 use store::command::request::{
     Condition, Consistency, Operation, Query, Read, Request, Response, Scan, Test, Write, WriteOutcome,
 };
-use store::types::ClusterVersion;
 use tempfile::TempDir;
 use walkdir::WalkDir;
 
@@ -44,8 +43,7 @@ fn on_disk() -> TempDir {
 async fn filled(data: &Path, put: impl Fn(usize) -> Request) -> Node {
     let node = Node::alone(data);
     node.bootstrap(vec![(NodeId(1), node.disk())]).await;
-    node.until(|summary| summary.serves_writes && summary.cluster_version >= Some(ClusterVersion::ETCD))
-        .await;
+    node.until(|summary| summary.serves_writes).await;
     for first in (0..KEYS).step_by(AT_ONCE) {
         let puts = (first..first + AT_ONCE).map(|key| node.requests.call(put(key)));
         assert!(join_all(puts).await.iter().all(Result::is_ok));

@@ -51,16 +51,14 @@ fn hello(header: &Header) -> Hello {
 }
 
 fn envelope(header: Header) -> Bytes {
+    envelope_of_version(header, ClusterVersion::NEWEST)
+}
+
+fn envelope_of_version(header: Header, supported: ClusterVersion) -> Bytes {
     let envelope = Envelope { header, messages: Vec::new() };
     let mut bytes = Vec::new();
-    NodeEnvelope {
-        envelope,
-        clock_millis: 0,
-        spare_bytes: 0,
-        supported: ClusterVersion::FIRST,
-        control_messages: Vec::new(),
-    }
-    .encode(&mut bytes);
+    NodeEnvelope { envelope, clock_millis: 0, spare_bytes: 0, supported, control_messages: Vec::new() }
+        .encode(&mut bytes);
     bytes.into()
 }
 
@@ -133,6 +131,21 @@ fn strangers_are_refused_and_their_messages_ignored() {
         member.node.handle.status().await.unwrap();
         assert_eq!(received(&member), 0);
         assert_eq!(member.book.peer(NodeId(2)), None);
+        member.stop();
+    });
+}
+
+#[test]
+fn a_peer_with_an_unsupported_program_is_refused() {
+    block_on(async {
+        let data = TempDir::new().unwrap();
+        let member = member(&data).await;
+        let of_peer = header(&member);
+        let old = envelope_of_version(of_peer, ClusterVersion(ClusterVersion::MIN_SUPPORTED.0 - 1));
+        let frames = vec![frame(Some(hello(&of_peer)), vec![old])];
+        assert_eq!(send(&member, frames).await, Err(Code::FailedPrecondition));
+        member.node.handle.status().await.unwrap();
+        assert_eq!((received(&member), member.counters.refused.get()), (0, 1));
         member.stop();
     });
 }

@@ -36,7 +36,7 @@ fn envelope(to: u64, number: u64, command: &Bytes) -> NodeEnvelope {
         envelope,
         clock_millis: number,
         spare_bytes: 0,
-        supported: ClusterVersion::FIRST,
+        supported: ClusterVersion::NEWEST,
         control_messages: Vec::new(),
     }
 }

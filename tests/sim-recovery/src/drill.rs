@@ -12,7 +12,6 @@ use storage::log_store::LogStore;
 use store::replica::{Now, Settings};
 use store::snapshot_worker::finish_open_intents;
 use store::store::{Start, Store};
-use store::types::ClusterVersion;
 
 use crate::{Mark, etcd};
 use sim::kit::coverage::Counts;
@@ -80,7 +79,7 @@ impl Drill {
             recovery_disk::found(&mut disk.log, &disk.engine, &plan, survey.node, boot).map_err(failed)?;
             *disk = disk.durable_copy();
         }
-        let mut settings = Settings { supported: ClusterVersion::NEWEST, ..world.plan.settings.clone() };
+        let mut settings = world.plan.settings.clone();
         // The new nodes run in lockstep. With room for one read, the first to ask the oracle would always shut out the rest.
         let usual = Settings::default();
         settings.waiting = usual.waiting;

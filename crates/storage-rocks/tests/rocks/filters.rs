@@ -46,7 +46,7 @@ fn assert_odd_keys_read_little(engine: &RocksEngine, mut is_absent: impl FnMut(u
 #[test]
 fn a_transaction_that_has_read_absent_keys_commits_with_hardly_any_blocks() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (engine, version, term) = (with_even_keys(&folder), ClusterVersion::TRANSACTIONS, Term(1));
+    let (engine, version, term) = (with_even_keys(&folder), ClusterVersion::NEWEST, Term(1));
     let state = &mut RangeState::load(&engine.view(), FIRST_RANGE, version).expect("the state should load");
     let (epoch, body) = (state.descriptor().epoch, Body::SetClusterVersion { version });
     let payload = Payload::Command(encode(&Effects { epoch, timestamp: Timestamp(9), body, anchor: None }));

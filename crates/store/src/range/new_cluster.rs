@@ -64,17 +64,25 @@ impl NewCluster {
         SnapshotMeta { last: BASE, configuration: Arc::clone(members), configuration_at: BASE }
     }
 
+    /// Returns the lowest cluster version that has everything in the first state. Each member writes that state by
+    /// itself, so all releases must choose alike. The first leader then raises the version.
+    fn first_version(&self) -> ClusterVersion {
+        let (with_origin, with_regions, with_etcd) =
+            (ClusterVersion(9), ClusterVersion(11), ClusterVersion(12));
+        if self.has_etcd {
+            with_etcd
+        } else if self.layout.regions.is_empty() {
+            with_origin
+        } else {
+            with_regions
+        }
+    }
+
     fn state(&self, range: RangeId, kind: RangeKind, Bounds { start, end }: Bounds) -> RangeState {
         RangeState {
             applied: Applied { position: BASE, timestamp: self.opening, last_write: self.opening },
             descriptor: Descriptor { kind, epoch: EPOCH, start, end },
-            cluster_version: if self.has_etcd {
-                ClusterVersion::ETCD
-            } else if self.layout.regions.is_empty() {
-                ClusterVersion::BACKUPS
-            } else {
-                ClusterVersion::REGIONS
-            },
+            cluster_version: self.first_version(),
             gc_threshold: self.opening,
             ..RangeState::empty(range, ClusterVersion::NEWEST)
         }

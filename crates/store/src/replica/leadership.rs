@@ -26,8 +26,6 @@ pub(super) struct Leadership {
     pub(super) term: Term,
     /// `None` until the first entry of the term is applied. No request is evaluated before.
     pub(super) overlay: Option<Overlay>,
-    /// Whether requests wait for the version of a new cluster.
-    pub(super) is_beginning: bool,
     /// The earliest time of the next attempt to hand over the leadership because of low disk space.
     pub(super) hand_over_due: Time,
     /// In the first range: since when each voter in a better region has been fit to take over.
@@ -80,7 +78,6 @@ impl Replica {
                 Some(overlay) if planted(Mutant::OverlaySurvives) => Some(overlay.survive(term)),
                 _ => Overlay::begin(term, &self.state),
             },
-            is_beginning: self.is_new(context),
             hand_over_due: Time::default(),
             fit_since: BTreeMap::new(),
             since: context.now.time,

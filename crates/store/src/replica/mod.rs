@@ -291,7 +291,7 @@ impl Replica {
                 self.group.raft().counters().snapshots_installed,
                 out,
             );
-            self.begin_cluster(context)?;
+            self.raise_to_supported_version(context)?;
             if !self.state.kind().uses_oracle() {
                 self.renew_leases(context, out)?;
             }

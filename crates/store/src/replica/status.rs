@@ -173,7 +173,7 @@ impl Replica {
             etcd_revisions: self.state.etcd().revisions(),
             etcd_leases: self.state.etcd().leases().len(),
             exact_bytes: self.size.exact(),
-            serves_writes: self.is_ready_to_lead() && !self.is_beginning(),
+            serves_writes: self.is_ready_to_lead() && !self.is_raising_version(),
             waiting_writes: self.pending.waiting_writes(),
             waiting_reads: self.pending.waiting_reads(),
             staleness: self.pending.staleness(context.now.time),

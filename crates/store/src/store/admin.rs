@@ -102,14 +102,6 @@ pub enum AdminError {
         /// The ranges.
         ranges: RangeSample,
     },
-    /// Some members run a program that knows a lower limit for their number.
-    #[error(
-        "a cluster can only have more than {limit} members once all of them run version 0.2.0: upgrade them first"
-    )]
-    NeedsUpgrade {
-        /// That limit.
-        limit: usize,
-    },
     /// This disk is already a member of a cluster.
     #[error("this disk is already node {node} of cluster {:032x}: a disk never changes its cluster", cluster.0)]
     Member {

@@ -29,6 +29,9 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     /// Takes an envelope from a peer.
     pub fn receive(&mut self, now: Now, received: NodeEnvelope) {
         self.advance(now);
+        if received.check_version().is_err() {
+            return;
+        }
         let NodeEnvelope { envelope, mut control_messages, clock_millis, spare_bytes, supported } = received;
         let header = envelope.header;
         if self.fault.is_some() || !self.membership.is_addressed(&header) {

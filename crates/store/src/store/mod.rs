@@ -54,7 +54,7 @@ pub use balancer::{NodeShare, PlacementStatus, PlanJob, Planned};
 pub use disk::BatchSeq;
 pub use listing::Listed;
 pub use membership::{Roster, SetBack};
-pub use network::NodeEnvelope;
+pub use network::{NodeEnvelope, PeerTooOld};
 pub use new_disk::initialize_disk;
 pub use output::Output;
 pub use placement::{Move, MoveStep, Plan, RangeSample, Reason, RuleState, RuleStatus, Tolerance};

@@ -41,7 +41,7 @@ pub struct NodeStatus {
     pub first: Option<ReplicaStatus>,
     /// The user ranges.
     pub ranges: RangeCounts,
-    /// The layout that this node has applied, once the cluster can have one. It may still name former members.
+    /// The layout that this node has applied, if it has a replica. It may still name former members.
     pub layout: Option<Arc<Layout>>,
     /// The last plan, if this node leads a split cluster.
     pub placement: Option<Arc<PlacementStatus>>,
@@ -100,8 +100,6 @@ impl<L, E: Engine> Store<L, E> {
     #[must_use]
     pub fn status(&self, now: Now) -> NodeStatus {
         let first = self.replicas.first();
-        let knows_ranges =
-            first.map(Replica::state).filter(|of| of.cluster_version() >= ClusterVersion::RANGES);
         let first_status = self.replica_status(now, FIRST_RANGE);
         NodeStatus {
             identity: self.membership.identity(),
@@ -118,7 +116,7 @@ impl<L, E: Engine> Store<L, E> {
             origin: first.map(|of| of.state().cluster_origin().clone()).unwrap_or_default(),
             first: first_status,
             ranges: self.replicas.counts(),
-            layout: knows_ranges.map(|state| Arc::clone(state.layout())),
+            layout: first.map(|of| Arc::clone(of.state().layout())),
             placement: self.balancer.status().filter(|_| first.is_some_and(Replica::is_ready_to_lead)),
         }
     }

@@ -5,7 +5,6 @@ use keys::Timestamp;
 use store::command::bookmark::Bookmark;
 use store::command::request::{Consistency, Request, RequestError, Response};
 use store::mutant::Mutant;
-use store::types::ClusterVersion;
 
 use crate::cluster::world::World;
 use crate::cluster::{catches, get, put, value, written};
@@ -17,7 +16,7 @@ fn set(replaces: Option<u64>, timestamp: Timestamp) -> Request {
 
 /// Returns a cluster with a bookmark at the first of two versions of a key, that version, and the id of the bookmark.
 fn bookmarked() -> (World, Timestamp, u64) {
-    let mut world = World::of(3, 3, ClusterVersion::NEWEST);
+    let mut world = World::new(3, 3);
     world.bootstrap(3);
     let first = written(world.done(put("k", "1")));
     let Response::Hold { id } = world.done(set(None, first)) else { panic!("no id") };
@@ -61,12 +60,4 @@ fn bookmarks_end_when_any_member_is_short_of_space() {
         world.pass_millis(200);
         assert_eq!(bookmarks(&mut world), []);
     });
-}
-
-#[test]
-fn bookmarks_wait_for_the_upgrade_of_all_members() {
-    let mut world = World::of(3, 1, ClusterVersion::LEASES);
-    world.bootstrap(1);
-    let first = written(world.done(put("k", "1")));
-    assert!(matches!(world.answer(0, set(None, first)), Err(RequestError::NeedsUpgrade { .. })));
 }

@@ -1,7 +1,6 @@
 //! Tests of followers that are behind, but can continue from the log.
 
 use store::replica::Compaction;
-use store::types::ClusterVersion;
 
 use crate::cluster::world::World;
 use crate::cluster::{isolate, put};
@@ -14,7 +13,7 @@ const LACKING: usize = 40;
 /// Creates a cluster of three in which one follower lacks `LACKING` entries and is connected again. Also returns the
 /// leader and both followers, the lagging one last.
 fn with_lagging_follower(seed: u64, bytes_per_second: u64) -> (World, [usize; 3]) {
-    let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
+    let mut world = World::new(seed, 3);
     world.restart_with(|settings| {
         settings.catch_up_bytes_per_second = Some(bytes_per_second);
         settings.compaction = Compaction::default();
@@ -32,7 +31,7 @@ fn with_lagging_follower(seed: u64, bytes_per_second: u64) -> (World, [usize; 3]
     assert_eq!(world.leader(), Some(leader));
     world.cut.clear();
     // Nothing is sent twice.
-    world.faults.delay = 0;
+    world.delay = 0;
     (world, [leader, followers[0], followers[1]])
 }
 

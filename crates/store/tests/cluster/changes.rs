@@ -7,7 +7,6 @@ use keys::{Bounds, Timestamp};
 use raft::RangeId;
 use store::command::request::{Changes, ChangesPage, Operation, Request, RequestError, Response, Write};
 use store::mutant::Mutant;
-use store::types::ClusterVersion;
 
 use crate::cluster::ranges::{bytes, split};
 use crate::cluster::world::World;
@@ -110,7 +109,7 @@ fn a_leader_that_cannot_reach_its_followers_closes_no_timestamp() {
 #[test]
 fn changes_that_may_have_been_collected_are_refused() {
     catches(Mutant::ChangesBelowThreshold, || {
-        let mut world = World::of(1, 1, ClusterVersion::NEWEST);
+        let mut world = World::new(1, 1);
         world.bootstrap(1);
         let first = written(world.done(put("k", "1")));
         world.done(put("k", "2"));
@@ -133,8 +132,4 @@ fn wrong_requests_are_refused() {
         refused(changes("a", "", Timestamp::ZERO), Some(Timestamp::MAX)),
         RequestError::InTheFuture { .. }
     ));
-
-    let mut world = World::split_with(["m"], |settings| settings.supported = ClusterVersion::MANY_MEMBERS);
-    let refused = world.routed(changes("", "", Timestamp::ZERO).request(None));
-    assert!(matches!(refused, Err(RequestError::NeedsUpgrade { .. })));
 }

@@ -10,10 +10,9 @@ use store::range::flushed_applied;
 use store::replica::ExitCode;
 use store::store::Start;
 
-use crate::cluster::check::Versions;
 use crate::cluster::node::{self, MemoryStore, disk};
 use crate::cluster::world::World;
-use crate::cluster::{get, put, value};
+use crate::cluster::{count_versions, get, put, value};
 
 #[test]
 fn data_behind_the_log_count_as_a_lost_disk() {
@@ -25,7 +24,7 @@ fn data_behind_the_log_count_as_a_lost_disk() {
     world.settle();
     assert!(world.status(2).unwrap().raft.base.index.0 > 0, "the log was compacted");
     world.crash(2);
-    assert!(Versions::of(&world.nodes[2].engine.view()).count() > 0);
+    assert!(count_versions(&world.nodes[2].engine.view()) > 0);
     world.nodes[2].remove();
     world.start(2);
     assert_eq!(world.status(2).unwrap().raft.role, RoleKind::LostDisk);

@@ -11,9 +11,8 @@ use store::mutant::Mutant;
 use store::range::gc::flushed_threshold;
 use store::replica::Settings;
 
-use crate::cluster::check::Versions;
 use crate::cluster::world::World;
-use crate::cluster::{catches, delete, get, put, value, written};
+use crate::cluster::{catches, count_versions, delete, get, put, value, written};
 
 /// Returns a cluster of one node, whose settings `adjust` has changed.
 fn one_node(seed: u64, adjust: impl FnOnce(&mut Settings)) -> World {
@@ -37,7 +36,7 @@ fn unreadable_versions_are_removed_without_further_writes() {
         world.pass(5_000);
     }
     written(world.done(put("l", "1")));
-    let versions = |world: &World, at: usize| Versions::of(&world.nodes[at].engine.view()).count();
+    let versions = |world: &World, at: usize| count_versions(&world.nodes[at].engine.view());
     for at in 0..3 {
         let threshold = world.status(at).unwrap().gc_threshold;
         assert!(threshold > first, "{threshold:?}");
@@ -61,7 +60,7 @@ fn a_deleted_key_is_removed_soon_after_the_retention() {
             settings.flush_entries = usize::MAX;
         });
         let pass_seconds = |world: &mut World, seconds| (0..50 * seconds).for_each(|_| world.pass(20_000));
-        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        let versions = |world: &World| count_versions(&world.nodes[0].engine.view());
         world.done(put("k", "1"));
         pass_seconds(&mut world, delay_seconds);
         world.done(delete("k"));
@@ -85,7 +84,7 @@ fn garbage_is_removed_faster_than_it_is_made() {
         let operations = (0..KEYS).map(put).collect();
         world.done(Request::Write(Write { operations, ..Write::default() }));
     }
-    let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+    let versions = |world: &World| count_versions(&world.nodes[0].engine.view());
     while versions(&world) == KEYS * TIMES {
         (0..200).for_each(|_| world.pass(5_000));
     }
@@ -134,7 +133,7 @@ fn writers_cannot_outrun_garbage_collection() {
         }
         (0..50).for_each(|_| world.pass(20_000));
     }
-    let (versions, retained) = (Versions::of(&world.nodes[0].engine.view()).count(), 61 * KEYS);
+    let (versions, retained) = (count_versions(&world.nodes[0].engine.view()), 61 * KEYS);
     assert!(versions < retained * 3 / 2, "{versions} versions, of which {retained} must be kept");
 }
 
@@ -143,7 +142,7 @@ fn a_sweep_goes_on_soon_after_a_stall() {
     const KEYS: usize = 100;
     catches(Mutant::PauseUnbounded, || {
         let mut world = one_node(25, |settings| settings.sweep_versions = 2);
-        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        let versions = |world: &World| count_versions(&world.nodes[0].engine.view());
         for key in (0..2 * KEYS).map(|turn| turn % KEYS) {
             world.done(put(&key.to_string(), "v"));
         }
@@ -170,7 +169,7 @@ fn removals_keep_the_pace_of_the_writers() {
     // The factor has no divisor in common with the number of keys, so they take turns in a scattered order.
     let mut keys = (0..).map(|turn| turn * 1_117 % KEYS);
     let mut removals_beside_puts = || {
-        let versions = |world: &World| Versions::of(&world.nodes[0].engine.view()).count();
+        let versions = |world: &World| count_versions(&world.nodes[0].engine.view());
         let before = versions(&world);
         for _ in 0..5 {
             let put = |key: usize| Operation::Put { key: format!("{key:04}").into(), value: "v".into() };
@@ -223,7 +222,7 @@ fn a_long_sweep_is_flushed_once() {
     }
     let durable_after_five_seconds = |_| {
         (0..250).for_each(|_| world.pass(20_000));
-        Versions::of(&world.nodes[0].engine.durable_copy().view()).count()
+        count_versions(&world.nodes[0].engine.durable_copy().view())
     };
     let mut durable: Vec<_> = (0..30).map(durable_after_five_seconds).collect::<Vec<_>>().split_off(2);
     durable.dedup();
@@ -254,7 +253,7 @@ fn sweeps_leave_overwritten_versions_to_compactions_as_long_as_there_are_any() {
     let mut world = one_node(26, |settings| settings.maintenance_interval = Duration::from_secs(1));
     world.is_checked = false;
     let engine = world.nodes[0].engine.clone();
-    let versions = || Versions::of(&engine.view()).count();
+    let versions = || count_versions(&engine.view());
     let mut keys = (0..KEYS).cycle();
     let mut write = |world: &mut World| {
         for _ in 0..PERIOD {

@@ -6,7 +6,6 @@ use storage::engine::{Cursor, Engine, Span, View};
 use store::command::etcd::Command;
 use store::command::request::{LeaseId, Request};
 use store::mutant::Mutant;
-use store::types::ClusterVersion;
 
 use crate::cluster::leases::put_with_ttl;
 use crate::cluster::ranges::{bytes, split};
@@ -16,7 +15,7 @@ use crate::cluster::{catches, isolate, put, written};
 const TTL_MILLIS: u32 = 4_000;
 
 fn single_node() -> World {
-    let mut world = World::of(1, 1, ClusterVersion::NEWEST);
+    let mut world = World::new(1, 1);
     world.bootstrap(1);
     world.done(put("first", "write"));
     world

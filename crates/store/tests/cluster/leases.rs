@@ -78,21 +78,16 @@ fn any_write_ends_a_lease() {
 }
 
 #[test]
-fn leases_have_limits_and_wait_for_the_upgrade() {
+fn leases_have_limits() {
     let mut world = World::split_with(UNSPLIT, |settings| settings.limits.leases = 1);
     assert!(matches!(world.routed(put_with_ttl("a", TTL_MILLIS - 1)), Err(RequestError::Invalid { .. })));
     assert!(matches!(world.routed(put_with_ttl("a", u32::MAX)), Err(RequestError::TooLarge { .. })));
     world.lease("a");
-    let lease = world.lease("a");
+    world.lease("a");
     assert!(matches!(
         world.routed(put_with_ttl("b", TTL_MILLIS)),
         Err(RequestError::TooLarge { limit: 1, .. })
     ));
-
-    let mut world = World::split_with(["m"], |settings| settings.supported = ClusterVersion::WATCH);
-    for request in [put_with_ttl("a", TTL_MILLIS), Request::KeepAlive(lease)] {
-        assert!(matches!(world.routed(request), Err(RequestError::NeedsUpgrade { .. })));
-    }
 }
 
 #[test]
@@ -158,7 +153,7 @@ fn holders_have_time_to_find_a_new_leader() {
 #[test]
 fn holders_have_time_to_reach_a_leader_that_was_paused() {
     catches(Mutant::NoGrace, || {
-        let mut world = World::of(1, 1, ClusterVersion::NEWEST);
+        let mut world = World::new(1, 1);
         world.bootstrap(1);
         world.done(put("first", "write"));
         let lease = world.lease("k");

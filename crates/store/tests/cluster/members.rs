@@ -1,4 +1,4 @@
-//! Tests of starting a cluster, of its members, and of upgrading them.
+//! Tests of starting a cluster, and of its members.
 
 use std::time::Duration;
 
@@ -9,12 +9,11 @@ use raft::{
 };
 use storage::FIRST_RANGE;
 use storage::log_store::{DiskIdentity, LogItem};
-use store::command::request::{Consistency, Request, RequestError, Response};
+use store::command::request::{Consistency, RequestError};
 use store::store::{AdminError, AdminRequest, AdminResponse, Alone, NodeEnvelope};
 use store::types::ClusterVersion;
 
 use crate::cluster::node::disk;
-use crate::cluster::ranges::numbered;
 use crate::cluster::world::{self, World};
 use crate::cluster::{get, put, value, written};
 
@@ -68,7 +67,7 @@ fn only_a_leader_that_names_the_disk_makes_it_a_member() {
         let message = Message { range, from: ReplicaId(1), to: ReplicaId(5), term, body };
         let header = Header { cluster: world::CLUSTER, from, to };
         let envelope = Envelope { header, messages: vec![message] };
-        let supported = ClusterVersion::FIRST;
+        let supported = ClusterVersion::NEWEST;
         let envelope = NodeEnvelope {
             envelope,
             control_messages: Vec::new(),
@@ -161,56 +160,4 @@ fn a_cluster_grows_from_one_node_and_transfers_its_leadership() {
         assert_eq!(found.1, Some(Bytes::from("1")));
         assert_eq!(world.status(at).unwrap().raft.configuration.voters().count(), 3);
     }
-}
-
-#[test]
-fn the_cluster_version_is_raised_once_all_members_support_it() {
-    let (old, new) = (ClusterVersion::FIRST, ClusterVersion(2));
-    let mut world = World::new(17, 3);
-    world.bootstrap(3);
-    world.done(put("k", "1"));
-    let versions = |world: &World| [0, 1, 2].map(|at| world.status(at).unwrap().cluster_version);
-    for at in 0..3 {
-        world.pass_millis(1_000);
-        assert_eq!(versions(&world), [old; 3], "node {at} runs the old program");
-        world.crash(at);
-        world.nodes[at].settings.supported = new;
-        world.start(at);
-    }
-    world.pass_millis(5_000);
-    assert_eq!(versions(&world), [new; 3]);
-}
-
-#[test]
-fn a_new_cluster_begins_at_the_newest_version_that_all_first_voters_know() {
-    for (seed, oldest) in (0..10).zip([ClusterVersion::NEWEST, ClusterVersion::ACCESS].into_iter().cycle()) {
-        let mut world = World::of(seed, 3, ClusterVersion::NEWEST);
-        world.nodes[2].settings.supported = oldest;
-        world.restart_with(|settings| settings.maintenance_interval = Duration::from_secs(10));
-        world.bootstrap(3);
-        // A client does not wait until the leader says that it serves writes.
-        let session = (0..10_000).find_map(|n| match world.answer(n % 3, Request::OpenSession) {
-            Ok(Response::Session(session)) => Some(session),
-            _ => {
-                world.pass(100);
-                None
-            }
-        });
-        let (session, leader) = (session.unwrap(), world.leader().unwrap());
-        written(world.done(numbered(&["a"], session, 1)));
-        let second = world.answer(leader, numbered(&["b"], session, 1));
-        assert!(matches!(second, Err(RequestError::Invalid { .. })), "seed {seed}: {second:?}");
-        assert_eq!(world.status(leader).unwrap().cluster_version, oldest, "seed {seed}");
-    }
-}
-
-#[test]
-fn a_new_cluster_does_not_wait_for_ever_for_a_first_voter() {
-    let mut world = World::of(1, 3, ClusterVersion::NEWEST);
-    world.crash(2);
-    world.bootstrap(3);
-    written(world.done(put("k", "1")));
-    assert_eq!(world.status(0).unwrap().cluster_version, ClusterVersion::FIRST);
-    world.start(2);
-    world.until("the upgrade", |world| world.status(0).unwrap().cluster_version == ClusterVersion::NEWEST);
 }

@@ -3,8 +3,6 @@
 mod bookmarks;
 mod catching_up;
 mod changes;
-mod check;
-mod client;
 mod clocks;
 mod cluster_identity;
 mod congestion;
@@ -12,7 +10,6 @@ mod cost;
 mod damage;
 mod etcd;
 mod garbage;
-mod histories;
 mod lease_checkpoints;
 mod leases;
 mod links;
@@ -31,12 +28,15 @@ mod suspicion;
 mod timestamps;
 mod tombstones;
 mod transactions;
+mod versions;
 mod watches;
 mod workers;
 mod world;
 
 use bytes::Bytes;
 use keys::Timestamp;
+use storage::engine::{Cursor, View};
+use storage::key::user_span;
 use store::command::request::{
     self, Consistency, Operation, Query, Read, Request, Response, Write, WriteOutcome,
 };
@@ -71,6 +71,18 @@ fn value(response: request::Result<Response>) -> (Timestamp, Option<Bytes>) {
         Ok(Response::Value { timestamp, found }) => (timestamp, found.map(|found| found.value)),
         response => panic!("{response:?}"),
     }
+}
+
+/// Returns how many versions of user keys a view has.
+fn count_versions(view: &impl View) -> usize {
+    let span = user_span(b"", b"");
+    let (mut cursor, mut count) = (view.cursor(&span), 0);
+    cursor.seek(&span.start).unwrap();
+    while cursor.entry().is_some() {
+        count += 1;
+        cursor.next().unwrap();
+    }
+    count
 }
 
 /// Runs a scenario, and checks that it fails with the bug that it is about.

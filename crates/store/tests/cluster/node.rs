@@ -7,13 +7,11 @@ use raft::{DiskId, NodeId};
 use storage::FIRST_RANGE;
 use storage::engine::{Engine, Span};
 use storage::key::{local_span, user_span};
-use storage::log_store::{LogReader, LogStore};
 use storage::memory::{MemoryEngine, MemoryLogReader, MemoryLogStore};
 use store::replica::{Compaction, Now, Settings, SnapshotEvent};
 use store::snapshot;
 use store::snapshot_worker::{self, SnapshotWorker, finish_open_intents};
 use store::store::{BatchSeq, Planned, Start, Store, StoreCall};
-use store::types::ClusterVersion;
 
 use crate::cluster::random::Random;
 
@@ -36,8 +34,6 @@ pub struct Node {
     pub begun: VecDeque<BatchSeq>,
     /// A plan that the store has yet to get.
     pub planned: Option<Planned>,
-    /// The number of installs that were finished by a start.
-    pub finished: u64,
     /// The counters of the snapshot workers that have stopped.
     pub snapshot_counters: snapshot_worker::Counters,
     /// The error of the wall clock, in milliseconds.
@@ -99,12 +95,12 @@ pub fn snapshot_settings() -> snapshot_worker::Settings {
 }
 
 impl Node {
-    pub fn new(offset: i64, supported: ClusterVersion) -> Self {
+    pub fn new(offset: i64) -> Self {
         Self {
             log: MemoryLogStore::default(),
             engine: MemoryEngine::default(),
             free_bytes: 1 << 40,
-            settings: Settings { supported, maintenance_interval: Duration::from_millis(50), ..settings() },
+            settings: Settings { maintenance_interval: Duration::from_millis(50), ..settings() },
             snapshot_settings: snapshot_settings(),
             store: None,
             snapshot_worker: None,
@@ -112,7 +108,6 @@ impl Node {
             calls: VecDeque::new(),
             begun: VecDeque::new(),
             planned: None,
-            finished: 0,
             snapshot_counters: snapshot_worker::Counters::default(),
             offset,
         }
@@ -156,8 +151,6 @@ impl Node {
     }
 
     fn finish_open_intents(&mut self) {
-        let open = self.log.reader().replicas().unwrap();
-        self.finished += open.iter().filter(|(_, stored)| stored.intent.is_some()).count() as u64;
         let no_files = |name: &str| panic!("{name}: no file was ever written");
         finish_open_intents(&mut self.log, &self.engine, self.settings.supported, &no_files).unwrap();
     }

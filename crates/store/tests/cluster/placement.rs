@@ -26,7 +26,7 @@ pub fn cluster(nodes: usize, change: impl Fn(&mut Settings)) -> World {
 }
 
 fn cluster_of(seed: u64, nodes: usize, change: impl Fn(&mut Settings)) -> World {
-    let mut world = World::of(seed, nodes, ClusterVersion::NEWEST);
+    let mut world = World::new(seed, nodes);
     world.restart_with(change);
     world.bootstrap(3);
     world.until("the upgrade", |world| {
@@ -326,22 +326,6 @@ fn a_silent_node_keeps_its_replicas_for_a_while() {
     );
     world.until("the copies", |world| world.placement().unwrap().plan.short_of_copies == 0);
     assert_eq!(world.replicas(), [12; 3]);
-}
-
-#[test]
-fn a_write_that_was_refused_for_spanning_ranges_is_never_executed() {
-    let mut world = World::split_with(["m"], |settings| {
-        (settings.supported, settings.merge_after) = (ClusterVersion::RANGES, Duration::from_millis(300));
-        settings.session_expiry = Duration::from_secs(60);
-    });
-    let session = world.open_session();
-    // The second attempt stands for a duplicate that arrives late.
-    for _ in 0..2 {
-        let answer = world.routed(numbered(&["a", "z"], session, 1));
-        assert!(matches!(answer, Err(RequestError::SpansRanges { .. })), "{answer:?}");
-        world.routed(Request::Unpin { key: bytes("m") }).unwrap();
-        world.pass_millis(2_000);
-    }
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl World {
         keys: impl IntoIterator<Item = impl AsRef<str>>,
         change: impl Fn(&mut Settings),
     ) -> Self {
-        let mut world = World::of(7, 3, ClusterVersion::NEWEST);
+        let mut world = World::new(7, 3);
         world.restart_with(change);
         world.bootstrap_and_upgrade();
         for key in keys {
@@ -120,14 +120,6 @@ pub fn numbered(keys: &[&str], session: Timestamp, number: u64) -> Request {
 }
 
 #[test]
-fn a_split_waits_for_the_upgrade() {
-    let mut world = World::of(1, 1, ClusterVersion::ACCESS);
-    world.bootstrap(1);
-    world.done(put("a", "1"));
-    assert!(matches!(world.routed(split("m")), Err(RequestError::NeedsUpgrade { .. })));
-}
-
-#[test]
 fn repeated_and_pointless_splits_change_nothing() {
     let mut world = World::split_at(["\0"]);
     assert!(matches!(world.routed(split("")), Err(RequestError::Invalid { .. })));
@@ -174,22 +166,12 @@ fn scans_over_ranges_show_one_moment() {
 }
 
 #[test]
-fn before_the_upgrade_a_write_over_two_ranges_is_refused_unless_it_was_done_before_the_split() {
-    let mut world = World::split_with([""; 0], |settings| settings.supported = ClusterVersion::RANGES);
+fn a_write_that_was_done_before_a_split_keeps_its_outcome() {
+    let mut world = World::split_at([""; 0]);
     let session = world.open_session();
     let first = world.routed(numbered(&["z", "a"], session, 1)).unwrap();
     world.routed(split("m")).unwrap();
     assert_eq!(world.routed(numbered(&["z", "a"], session, 1)), Ok(first));
-    let spans = Err(RequestError::SpansRanges { boundary: bytes("m") });
-    assert_eq!(world.routed(numbered(&["z", "a"], session, 2)), spans);
-    let delete = |end| {
-        Request::Write(Write {
-            operations: vec![Operation::DeleteRange { start: Bytes::new(), end: bytes(end) }],
-            ..Write::default()
-        })
-    };
-    assert_eq!(world.routed(delete("")), spans);
-    assert!(world.routed(delete("m")).is_ok());
 }
 
 #[test]
@@ -333,7 +315,7 @@ fn idle_ranges_take_nothing_from_the_log_of_a_busy_one() {
 
 #[test]
 fn a_restart_wakes_only_some_ranges_at_a_time() {
-    let mut world = World::of(1, 1, ClusterVersion::NEWEST);
+    let mut world = World::new(1, 1);
     world.bootstrap(1);
     world.pass_millis(1_000);
     for key in 0..400 {
@@ -349,21 +331,16 @@ fn a_restart_wakes_only_some_ranges_at_a_time() {
 }
 
 #[test]
-fn a_growing_range_is_halved_once_writes_can_span_ranges() {
-    for (supported, expected) in [(ClusterVersion::RANGES, 1..2), (ClusterVersion::TRANSACTIONS, 3..6)] {
-        let mut world = World::split_with([""; 0], |settings| {
-            (settings.supported, settings.split_bytes, settings.maintenance_interval) =
-                (supported, 10_000, Duration::from_millis(100))
-        });
-        let keys = (0..200)
-            .map(|number| format!("a/long/common/prefix/{number:020}"))
-            .chain(["0".into(), "z".into()]);
-        let operations =
-            keys.map(|key| Operation::Put { key: key.into(), value: vec![0; 80].into() }).collect();
-        world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
-        world.pass_millis(4_000);
-        assert!(expected.contains(&world.ranges(0).len()), "{:?}", world.counts());
-    }
+fn a_growing_range_is_halved() {
+    let mut world = World::split_with([""; 0], |settings| {
+        (settings.split_bytes, settings.maintenance_interval) = (10_000, Duration::from_millis(100))
+    });
+    let keys =
+        (0..200).map(|number| format!("a/long/common/prefix/{number:020}")).chain(["0".into(), "z".into()]);
+    let operations = keys.map(|key| Operation::Put { key: key.into(), value: vec![0; 80].into() }).collect();
+    world.routed(Request::Write(Write { operations, ..Write::default() })).unwrap();
+    world.pass_millis(4_000);
+    assert!((3..6).contains(&world.ranges(0).len()), "{:?}", world.counts());
 }
 
 /// Returns a cluster whose last range begins at "k", and splits at about 1,000 puts of [`put_keys`].
@@ -509,7 +486,7 @@ fn a_child_that_is_created_on_a_lost_disk_takes_no_part() {
 
 #[test]
 fn a_leader_learns_from_the_child_that_its_split_is_committed() {
-    let mut world = World::of(7, 5, ClusterVersion::NEWEST);
+    let mut world = World::new(7, 5);
     world.bootstrap_and_upgrade();
     world.routed(split("f")).unwrap();
     world.until("quiescence", World::is_quiescent);

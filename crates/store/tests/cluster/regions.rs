@@ -9,7 +9,6 @@ use store::command::layout::{Drain, LayoutChange, Places, RegionsChange, Rule};
 use store::command::request::{self, Consistency, Request, RequestError, Response};
 use store::mutant::Mutant;
 use store::store::{AdminRequest, Listed, RuleState, RuleStatus};
-use store::types::ClusterVersion;
 
 use crate::cluster::node::id;
 use crate::cluster::placement::cluster;
@@ -128,13 +127,6 @@ fn the_system_rule_is_unmet_while_the_voter_of_a_region_drains() {
     assert!(
         world.rules()[&b""[..]].state.to_string().contains("region x has 0 of the system range's voters")
     );
-}
-
-#[test]
-fn regions_wait_for_the_upgrade() {
-    let mut world = World::split_with(["m"], |settings| settings.supported = ClusterVersion::BARRIER);
-    let refused = world.routed(Request::ChangeLayout(change(3, Vec::new())));
-    assert!(matches!(refused, Err(RequestError::NeedsUpgrade { .. })), "{refused:?}");
 }
 
 #[test]

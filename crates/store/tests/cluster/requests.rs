@@ -6,7 +6,6 @@ use bytes::Bytes;
 use raft::RoleKind;
 use storage::FIRST_RANGE;
 use store::store::{AdminRequest, Alone};
-use store::types::ClusterVersion;
 
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Test,
@@ -225,7 +224,7 @@ fn a_replaced_proposal_is_reported_as_not_done() {
 
 #[test]
 fn a_node_knows_the_policy_after_a_crash_without_a_leader() {
-    let mut world = World::of(1, 3, ClusterVersion::NEWEST);
+    let mut world = World::new(1, 3);
     world.bootstrap(3);
     world.done(put("k", "1"));
     world.pass_millis(2_000);

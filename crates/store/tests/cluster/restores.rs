@@ -22,7 +22,7 @@ type Disk = (MemoryLogStore, MemoryEngine);
 
 /// Returns a cluster of voters, with three copies of each key in a range of its own.
 fn cluster(seed: u64, nodes: usize) -> World {
-    let mut world = World::of(seed, nodes, ClusterVersion::NEWEST);
+    let mut world = World::new(seed, nodes);
     world.restart_with(|settings| {
         settings.merge_after = Duration::from_millis(300);
         // With short logs, a node that is behind would always get a snapshot.

@@ -18,7 +18,6 @@ use store::command::request::{Request, RequestError, Response, Token};
 use store::replica::{MAX_RANGES, Settings};
 use store::snapshot_worker;
 use store::store::{AdminError, AdminRequest, AdminResponse, Routes};
-use store::types::ClusterVersion;
 
 use crate::cluster::cost::Cost;
 use crate::cluster::node::{disk, id};
@@ -40,13 +39,13 @@ fn key(at: usize) -> String {
 }
 
 /// Returns three voters, and nodes that wait to be added.
-fn bootstrapped(nodes: usize, supported: ClusterVersion) -> World {
-    let mut world = World::of(1, nodes, supported);
+fn bootstrapped(nodes: usize) -> World {
+    let mut world = World::new(1, nodes);
     world.is_checked = false;
     for at in 0..nodes {
         world.crash(at);
         // More transfers only shorten the test.
-        world.nodes[at].settings = Settings { supported, transfers: 64, ..Settings::default() };
+        world.nodes[at].settings = Settings { transfers: 64, ..Settings::default() };
         world.nodes[at].snapshot_settings = snapshot_worker::Settings { exports: 64, ..Default::default() };
         world.nodes[at].offset = 0;
         world.start(at);
@@ -227,7 +226,7 @@ struct Phase {
 }
 
 fn grow_work_and_fail(nodes: usize, ranges: usize, distant_ranges: usize) -> World {
-    let mut world = bootstrapped(nodes, ClusterVersion::NEWEST);
+    let mut world = bootstrapped(nodes);
     let term = world.status(0).unwrap().raft.term;
     let first = nodes.next_power_of_two().max(64);
     world.split_up(1, first);
@@ -322,8 +321,8 @@ fn the_most_ranges() {
 }
 
 #[test]
-fn the_number_of_members_is_limited_by_what_all_of_them_can_read() {
-    let add = |world: &mut World, at| {
+fn the_number_of_members_is_limited() {
+    let add = |world: &mut World, at| -> Result<(), AdminError> {
         let planned_on = world.status(world.oracle()).unwrap().raft.configuration_at;
         let request = AdminRequest::Change { range: FIRST_RANGE, planned_on, changes: addition(at) };
         match world.administer(world.oracle(), request)? {
@@ -331,23 +330,11 @@ fn the_number_of_members_is_limited_by_what_all_of_them_can_read() {
             other => panic!("{other:?}"),
         }
     };
-    let voters = (0..65).map(|at| (id(at), disk(at))).collect();
-    let begun = World::of(1, 1, ClusterVersion::NEWEST)
-        .administer(0, AdminRequest::Bootstrap { cluster: CLUSTER, voters });
+    let voters = (0..=MAX_MEMBERS).map(|at| (id(at), disk(at))).collect();
+    let begun = World::new(1, 1).administer(0, AdminRequest::Bootstrap { cluster: CLUSTER, voters });
     assert!(matches!(begun, Err(AdminError::Voters { .. })), "{begun:?}");
 
-    let mut world = bootstrapped(MAX_MEMBERS + 1, ClusterVersion::TRANSACTIONS);
-    (3..64).for_each(|at| add(&mut world, at).unwrap());
-    assert_eq!(add(&mut world, 64), Err(AdminError::NeedsUpgrade { limit: 64 }));
-
-    for at in 0..=MAX_MEMBERS {
-        world.crash(at);
-        world.nodes[at].settings.supported = ClusterVersion::NEWEST;
-        world.start(at);
-    }
-    world.until("the upgrade", |world| {
-        world.leader().is_some_and(|at| world.status(at).unwrap().cluster_version == ClusterVersion::NEWEST)
-    });
-    (64..MAX_MEMBERS).for_each(|at| add(&mut world, at).unwrap());
+    let mut world = bootstrapped(MAX_MEMBERS + 1);
+    (3..MAX_MEMBERS).for_each(|at| add(&mut world, at).unwrap());
     assert_eq!(add(&mut world, MAX_MEMBERS), Err(ChangeError::TooManyMembers { limit: MAX_MEMBERS }.into()));
 }

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use raft::FollowerState;
 use storage::engine::Engine;
 use store::command::request::{Consistency, Request, RequestError};
-use store::types::ClusterVersion;
 
 use crate::cluster::node;
 use crate::cluster::world::World;
@@ -15,7 +14,7 @@ use crate::cluster::{get, isolate, put, value, written};
 /// Creates a cluster of three in which one node is disconnected during `writes` and then connected again. Also
 /// returns the leader and the lagging node.
 fn with_lagging_node(seed: u64, writes: impl IntoIterator<Item = Request>) -> (World, usize, usize) {
-    let_one_lag(World::of(seed, 3, ClusterVersion::NEWEST), writes)
+    let_one_lag(World::new(seed, 3), writes)
 }
 
 fn let_one_lag(mut world: World, writes: impl IntoIterator<Item = Request>) -> (World, usize, usize) {
@@ -86,7 +85,7 @@ fn a_follower_whose_snapshots_are_repeatedly_outgrown_is_reported() {
 /// The leader keeps its log after the follower has installed a snapshot, until the follower has the entries after it.
 #[test]
 fn a_follower_needs_one_snapshot_despite_writes_while_it_catches_up() {
-    let mut world = World::of(19, 3, ClusterVersion::NEWEST);
+    let mut world = World::new(19, 3);
     world.restart_with(|settings| Arc::make_mut(&mut settings.raft).transfer_log_bytes = 1 << 20);
     let (mut world, leader, lagging) = let_one_lag(world, hundred_writes());
     let state = |world: &World| {

@@ -10,7 +10,6 @@ use store::command::request::{
 };
 use store::command::transaction::{Access, Keys, Priority};
 use store::mutant::Mutant;
-use store::types::ClusterVersion;
 
 use crate::cluster::ranges::{bytes, numbered, split};
 use crate::cluster::world::World;
@@ -241,16 +240,6 @@ fn a_commit_does_not_pass_deleted_keys_without_end() {
         matches!(refused, Err(RequestError::Busy { what, .. }) if what.contains("deleted keys")),
         "{refused:?}"
     );
-}
-
-#[test]
-fn a_commit_waits_for_the_upgrade() {
-    let mut world = World::split_with(LAYOUTS[0], |settings| settings.supported = ClusterVersion::RANGES);
-    let own = world.begin(1);
-    assert!(matches!(
-        world.routed(commit(own, own.age, &["a"], &["a"])),
-        Err(RequestError::NeedsUpgrade { .. })
-    ));
 }
 
 #[test]

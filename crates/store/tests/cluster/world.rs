@@ -12,7 +12,6 @@ use store::replica::{Now, ReplicaStatus, Settings, SnapshotEvent};
 use store::snapshot::pace::Urgency;
 use store::snapshot_worker::ChunkMessage;
 use store::store::{AdminError, AdminRequest, AdminResponse, Alone, NodeEnvelope};
-use store::types::ClusterVersion;
 
 use crate::cluster::cost::{Cost, timed};
 use crate::cluster::node::{MemoryStore, Node, disk, id};
@@ -21,17 +20,7 @@ use crate::cluster::random::Random;
 pub const CLUSTER: ClusterId = ClusterId(0xc1);
 const SLOW_STEP: Duration = Duration::from_millis(10);
 
-/// Network faults. `loss` and `twice` are the `n` in a probability of one in `n`; 0 disables the fault.
-#[derive(Clone, Copy, Default)]
-pub struct Faults {
-    pub loss: usize,
-    pub twice: usize,
-    /// The longest delay, in milliseconds. With 0, messages stay in order.
-    pub delay: usize,
-}
-
 /// A message in transit.
-#[derive(Clone)]
 enum Packet {
     Envelope(NodeEnvelope),
     Chunk(usize, ChunkMessage),
@@ -41,7 +30,8 @@ pub struct World {
     pub random: Random,
     pub time: Time,
     pub nodes: Vec<Node>,
-    pub faults: Faults,
+    /// The longest delay of a message, in milliseconds. With 0, messages stay in order.
+    pub delay: usize,
     pub cut: BTreeSet<(usize, usize)>,
     /// The delay that some links add, in microseconds. Their messages stay in order.
     pub distances: BTreeMap<(usize, usize), u64>,
@@ -78,18 +68,13 @@ pub struct World {
 }
 
 impl World {
-    /// Creates running nodes with empty disks. Their programs are as old as version 0.1.0.
+    /// Creates running nodes with empty disks.
     pub fn new(seed: u64, nodes: usize) -> Self {
-        Self::of(seed, nodes, ClusterVersion::FIRST)
-    }
-
-    /// Creates running nodes whose programs support cluster versions up to `supported`.
-    pub fn of(seed: u64, nodes: usize, supported: ClusterVersion) -> Self {
         let mut world = Self {
             random: Random::new(seed),
             time: Time::from_nanos(1_000_000),
             nodes: Vec::new(),
-            faults: Faults { delay: 1, ..Faults::default() },
+            delay: 1,
             cut: BTreeSet::new(),
             distances: BTreeMap::new(),
             damage: false,
@@ -115,7 +100,7 @@ impl World {
         for at in 0..nodes {
             let wild = world.random.one_in(4) && at == 0;
             let offset = world.random.below(100) as i64 - 50 + if wild { 1_000_000 } else { 0 };
-            world.nodes.push(Node::new(offset, supported));
+            world.nodes.push(Node::new(offset));
             world.start(at);
         }
         world
@@ -353,18 +338,13 @@ impl World {
     }
 
     fn transmit(&mut self, from: usize, to: usize, packet: Packet) {
-        let Faults { loss, twice, delay } = self.faults;
-        if self.cut.contains(&(from, to)) || loss > 0 && self.random.one_in(loss) {
+        if self.cut.contains(&(from, to)) {
             return;
         }
-        let copies = if twice > 0 && self.random.one_in(twice) { 2 } else { 1 };
-        for packet in std::iter::repeat_n(packet, copies) {
-            let micros = 100 + self.random.below((1_000 * delay).max(1)) as u64;
-            let micros = self.distances.get(&(from, to)).copied().unwrap_or(micros);
-            self.sent += 1;
-            let at = self.time + Duration::from_micros(micros);
-            self.network.insert((at, self.sent), (to, packet));
-        }
+        let micros = 100 + self.random.below((1_000 * self.delay).max(1)) as u64;
+        let micros = self.distances.get(&(from, to)).copied().unwrap_or(micros);
+        self.sent += 1;
+        self.network.insert((self.time + Duration::from_micros(micros), self.sent), (to, packet));
     }
 
     fn snapshot(&mut self, at: usize, event: SnapshotEvent) {
@@ -401,7 +381,7 @@ impl World {
 
     /// Ends all faults, and waits until all nodes run and have applied the same log.
     pub fn settle(&mut self) {
-        self.faults = Faults { delay: 1, ..Faults::default() };
+        self.delay = 1;
         self.cut.clear();
         for at in 0..self.nodes.len() {
             if self.nodes[at].store.is_none() {

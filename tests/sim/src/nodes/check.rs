@@ -11,7 +11,7 @@ use store::command::request::{
 };
 
 use super::history::{Done, Observations, Outcome, earlier, timestamp};
-use super::model::{Changes, Model, crosses, is_invalid, within};
+use super::model::{Changes, Model, is_invalid, within};
 use crate::kit::Violation;
 
 /// A history, and the state to check it against.
@@ -52,13 +52,6 @@ impl Check<'_> {
                     let before = seen.before(done.invoked);
                     let ahead = before <= *latest && latest < timestamp;
                     ensure(ahead, "in the future for a reason", || format!("{done:?}, {before:?} was seen"))?;
-                }
-                Outcome::Refused(RequestError::SpansRanges { boundary }) => {
-                    let spans = self.model.boundaries.contains(boundary)
-                        && matches!(&done.request, Request::Write(write) if crosses(write, boundary));
-                    ensure(spans, "only writes over several ranges are refused as such", || {
-                        format!("{done:?}")
-                    })?;
                 }
                 Outcome::Refused(_) | Outcome::Unknown => {}
             }
@@ -352,11 +345,7 @@ impl Check<'_> {
             }
             let told = match &done.outcome {
                 outcome if matches!(effects.body, Body::GivenUp(_)) => {
-                    matches!(
-                        outcome,
-                        Outcome::Refused(RequestError::GivenUp { .. } | RequestError::SpansRanges { .. })
-                            | Outcome::Unknown
-                    )
+                    matches!(outcome, Outcome::Refused(RequestError::GivenUp { .. }) | Outcome::Unknown)
                 }
                 Outcome::Answered(Response::Write(WriteOutcome::Written { timestamp: told, .. })) => {
                     told == timestamp

@@ -9,7 +9,6 @@ use store::command::effects::{Effects, Record};
 use store::command::request::{
     Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Write, WriteOutcome,
 };
-use store::types::ClusterVersion;
 
 use super::coverage::Mark;
 use super::event::Event;
@@ -506,27 +505,7 @@ impl World {
                 op.maybe = true;
                 self.again(client)
             }
-            RequestError::SpansRanges { .. }
-                if self.plan.settings.supported >= ClusterVersion::TRANSACTIONS =>
-            {
-                Err(Violation::new(
-                    "clients are refused for a reason",
-                    format!("client {client} receives: {error}"),
-                ))
-            }
-            // A recorded outcome comes first, so this also settles all earlier attempts.
-            RequestError::SpansRanges { .. } if is_numbered(&op.request) && !op.reuses_number => {
-                state.number += 1;
-                self.end(client, Outcome::Refused(error));
-                Ok(())
-            }
-            RequestError::SpansRanges { .. } => self.refused(client, error),
             RequestError::GivenUp { .. } => self.given_up(client),
-            RequestError::NeedsUpgrade { .. } if op.settles => {
-                op.settles = false;
-                self.again(client)
-            }
-            RequestError::NeedsUpgrade { .. } => self.refused(client, error),
             RequestError::Invalid { .. } if op.reuses_number => {
                 self.coverage.hit(Mark::NumberReused);
                 self.refused(client, error)
@@ -559,6 +538,8 @@ impl World {
             RequestError::Invalid { .. }
             | RequestError::AlreadyAcknowledged { .. }
             | RequestError::NotOwner { .. }
+            | RequestError::SpansRanges { .. }
+            | RequestError::NeedsUpgrade { .. }
             | RequestError::BookmarkChanged
             | RequestError::PolicyChanged => {
                 let detail = format!("client {client} receives: {error}");

@@ -81,6 +81,9 @@ use world::World;
 
 /// Bugs that only show with exact timing, or do no harm that a client could prove. The store's own tests plant them.
 const IN_SCENARIOS: &[Mutant] = &[
+    Mutant::ServesBelowMinimum,
+    Mutant::MinimumAwaitsAllMembers,
+    Mutant::OldPeerAccepted,
     Mutant::DelayedOvertaken,
     Mutant::CongestedTakesCommands,
     Mutant::CongestedRefusesOldTerms,

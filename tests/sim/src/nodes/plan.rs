@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use store::command::request::Limits;
 use store::replica::{Compaction, Settings};
-use store::types::ClusterVersion;
 use store::{snapshot, snapshot_worker, watch};
 
 use super::watchers;
@@ -180,9 +179,6 @@ impl Plan {
         let rng = &mut Rng::new(seed, 14);
         if Plan::has_transactions(seed) {
             plan.add_transactions(rng);
-        } else if plan.splits && rng.per_mille(200) {
-            // Such a cluster refuses writes over several ranges.
-            plan.settings.supported = ClusterVersion::RANGES;
         }
         if plan.splits {
             plan.add_growth(rng);
@@ -200,15 +196,12 @@ impl Plan {
         if !rng.per_mille(OVERLOADS_KEPT) {
             plan.admit_all_clients();
         }
-        plan.cuts_link = plan.splits && plan.settings.supported >= ClusterVersion::TRANSACTIONS && rng.coin();
-        plan.has_barrier = Plan::has_barrier(seed) && plan.settings.supported >= ClusterVersion::BARRIER;
-        if Plan::has_watches(seed)
-            && plan.settings.supported >= ClusterVersion::LEASES
-            && !plan.is_overloaded()
-        {
+        plan.cuts_link = plan.splits && rng.coin();
+        plan.has_barrier = Plan::has_barrier(seed);
+        if Plan::has_watches(seed) && !plan.is_overloaded() {
             plan.add_watches(&mut Rng::new(seed, 18));
         }
-        if Plan::has_regions(seed) && plan.settings.supported >= ClusterVersion::REGIONS {
+        if Plan::has_regions(seed) {
             plan.add_regions(&mut Rng::new(seed, 19));
         }
         plan
@@ -240,7 +233,7 @@ impl Plan {
 
     /// Adds clients of the etcd keyspace, if the cluster can serve them.
     pub fn add_etcd(&mut self, seed: u64) {
-        if self.settings.supported < ClusterVersion::ETCD || self.is_overloaded() {
+        if self.is_overloaded() {
             return;
         }
         let (rng, election) = (&mut Rng::new(seed, 20), Duration::from_nanos(self.election));

@@ -82,7 +82,6 @@ impl World {
                 | RequestError::NoLeader
                 | RequestError::Removed
                 | RequestError::Busy { .. }
-                | RequestError::NeedsUpgrade { .. }
                 | RequestError::DiskReserve { .. }
                 | RequestError::OutcomeUnknown,
             ) => Ok(()),

@@ -370,7 +370,6 @@ fn failure(error: &AdminError) -> Failure {
         | AdminError::Begun { .. }
         | AdminError::OtherDisk { .. }
         | AdminError::Removed { .. }
-        | AdminError::NeedsUpgrade { .. }
         | AdminError::Voters { .. } => Failure::Refused { why: error.to_string(), is_deletion: false },
         _ => Failure::Race,
     }

@@ -4,7 +4,6 @@ use operator_plan::{Kind, NodeId, Rule, RuleReport, RuleState, Spec};
 use raft::Configuration;
 use store::command::layout;
 use store::store::{self as node, NodeStatus};
-use store::types::ClusterVersion;
 
 use super::coverage::Mark;
 use super::objects::Status;
@@ -149,8 +148,7 @@ impl World {
 
 /// Converts what a leader knows about regions.
 pub fn regions(status: &NodeStatus) -> Option<operator_plan::Regions> {
-    let version = status.first.as_ref()?.cluster_version;
-    let told = status.shown_layout().filter(|_| version >= ClusterVersion::REGIONS)?.regions;
+    let told = status.shown_layout()?.regions;
     let rules = told.rules().iter().map(|(prefix, rule)| Rule {
         prefix: prefix.to_vec(),
         regions: rule.places.regions.clone(),

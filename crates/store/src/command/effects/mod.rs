@@ -20,7 +20,7 @@
 //! The last four bytes are the CRC-32 of everything before them, computed by the proposer and stored little-endian.
 //! This holds for all future formats, so that [`verify`] can tell damage from a newer version without knowing anything
 //! else. A change of the layout requires a new [`FORMAT`]. A new kind requires a new number, and a cluster version from
-//! which on it may be proposed ([`Effects::needed_version`]).
+//! which on it may be proposed.
 //!
 //! Writes whose record contains a fingerprint of the request have kinds of their own, because the first release only
 //! knows records without it.

@@ -299,51 +299,6 @@ impl Body {
 }
 
 impl Effects {
-    /// Returns the lowest cluster version at which these effects may be proposed.
-    #[must_use]
-    pub fn needed_version(&self) -> ClusterVersion {
-        match self.body {
-            _ if self.body.has_ttls() => ClusterVersion::LEASES,
-            Body::KeepAlive(_) => ClusterVersion::LEASES,
-            Body::Bookmark { .. } => ClusterVersion::BACKUPS,
-            Body::Etcd(_) => ClusterVersion::ETCD,
-            Body::Barrier(_) => ClusterVersion::BARRIER,
-            Body::SetLayout(ref layout) if !layout.regions.is_empty() => ClusterVersion::REGIONS,
-            Body::Conflict(_)
-            | Body::Lock(_)
-            | Body::Commit(..)
-            | Body::Resolve { .. }
-            | Body::ForgetCommits(_) => ClusterVersion::TRANSACTIONS,
-            _ if self.anchor.is_some() => ClusterVersion::RANGES,
-            Body::Split(_)
-            | Body::Ceiling(_)
-            | Body::SessionsUsed(_)
-            | Body::ForgetSessions(_)
-            | Body::Followed { .. }
-            | Body::Described(_)
-            | Body::SetLayout(_)
-            | Body::Pin(_)
-            | Body::Merge(_) => ClusterVersion::RANGES,
-            Body::SetPolicy { .. }
-            | Body::OpenSession { owner: Some(_) }
-            | Body::Hold { owner: Some(_), .. } => ClusterVersion::ACCESS,
-            Body::GivenUp(_) | Body::CloseSession { .. } => ClusterVersion::SETTLES,
-            Body::Written(Written { record: Some(Record { request: Some(_), .. }), .. })
-            | Body::ConditionFailed(ConditionFailed { record: Record { request: Some(_), .. }, .. }) => {
-                ClusterVersion::SETTLES
-            }
-            Body::Tick
-            | Body::Written(_)
-            | Body::ConditionFailed(_)
-            | Body::OpenSession { .. }
-            | Body::ExpireSessions { .. }
-            | Body::GcThreshold { .. }
-            | Body::Hold { .. }
-            | Body::ReleaseHold { .. }
-            | Body::SetClusterVersion { .. } => ClusterVersion::FIRST,
-        }
-    }
-
     /// Returns the record of the session's write whose outcome these effects determine.
     #[must_use]
     pub fn record(&self) -> Option<&Record> {

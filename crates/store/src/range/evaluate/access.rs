@@ -7,7 +7,7 @@ use storage::engine::Engine;
 use super::{Evaluator, Proposal, RangeError};
 use crate::command::effects::Body;
 use crate::command::request::{Request, RequestError};
-use crate::types::{ClusterVersion, Owner, TimestampSource};
+use crate::types::{Owner, TimestampSource};
 
 impl<E: Engine> Evaluator<'_, E> {
     /// Replaces the policy whose version is `replaces`.
@@ -72,10 +72,5 @@ impl<E: Engine> Evaluator<'_, E> {
             return Err(RequestError::NotOwner { what }.into());
         }
         Ok(())
-    }
-
-    /// Returns the owner to record, which is none until all members understand owners.
-    pub(super) fn recordable(&self, owner: Option<Owner>) -> Option<Owner> {
-        owner.filter(|_| self.state.cluster_version() >= ClusterVersion::ACCESS)
     }
 }

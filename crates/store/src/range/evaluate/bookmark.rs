@@ -7,7 +7,7 @@ use super::{Evaluator, Proposal, RangeError, within};
 use crate::command::bookmark::Bookmark;
 use crate::command::effects::Body;
 use crate::command::request::RequestError;
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 /// The limit for the name of a bookmark, and for its content, in bytes.
 const MAX_BYTES: usize = 1 << 10;
@@ -25,7 +25,6 @@ impl<E: Engine> Evaluator<'_, E> {
         bookmark: Bookmark,
         clock: &mut impl TimestampSource,
     ) -> Result<Proposal, RangeError> {
-        self.check_version(ClusterVersion::BACKUPS)?;
         within(
             "the name or the content of a bookmark",
             bookmark.name.len().max(bookmark.content.len()),

@@ -12,7 +12,7 @@ use crate::command::transaction::{Failure, Found, Keys};
 use crate::mutant::{Mutant, planted};
 use crate::range::ReadBudget;
 use crate::range::read::{Changed, first_change, last_change};
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 pub(super) fn too_many_read(limits: &Limits) -> RequestError {
     RequestError::TooLarge {
@@ -30,7 +30,6 @@ impl<E: Engine> Evaluator<'_, E> {
         clock: &mut impl TimestampSource,
     ) -> Result<(), RequestError> {
         let Some((first, last)) = write.snapshots().min().zip(write.snapshots().max()) else { return Ok(()) };
-        self.check_version(ClusterVersion::TRANSACTIONS)?;
         // Deletions below the threshold leave no trace.
         let (oldest, latest) = (self.state.gc_threshold(), clock.next(self.overlay.timestamp()));
         if first < oldest && !planted(Mutant::OldSnapshotCommits) {
@@ -52,7 +51,6 @@ impl<E: Engine> Evaluator<'_, E> {
                 continue;
             }
             if let Test::BarrierAtMost(barrier) = condition.test {
-                self.check_version(ClusterVersion::BARRIER)?;
                 // A raise that is still in flight has not been answered, so it need not count.
                 if self.system.unwrap_or(self.state).barrier() > barrier {
                     return Ok(Some(Failure { index, version: Timestamp::ZERO, found: Found::Value(None) }));

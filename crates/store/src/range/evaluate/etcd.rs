@@ -8,7 +8,7 @@ use crate::command::etcd::{Command, Error, Response, Revision, Update};
 use crate::command::request::Requester;
 use crate::mutant::{Mutant, planted};
 use crate::range::etcd::{Failure, Leader};
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 /// The effects of a command, if it has any, and its outcome.
 pub(crate) type EtcdOutcome = (Option<Update>, Result<Response, Error>);
@@ -31,7 +31,6 @@ impl<E: Engine> Evaluator<'_, E> {
         by: Requester,
         clock: &mut impl TimestampSource,
     ) -> Result<EtcdOutcome, RangeError> {
-        self.check_version(ClusterVersion::ETCD)?;
         let leader = self.etcd_leader();
         let (update, answer) = match leader.evaluate(command, by, clock.next(self.overlay.timestamp())) {
             Ok(evaluated) => evaluated,

@@ -10,7 +10,7 @@ use super::{Evaluator, Proposal, RangeError};
 use crate::command::directory::Description;
 use crate::command::effects::Body;
 use crate::command::layout::LayoutChange;
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 /// The limit for the descriptions in one entry, in bytes. The oracle waits behind it.
 const DESCRIBED_BYTES: usize = 64 << 10;
@@ -23,7 +23,6 @@ impl<E: Engine> Evaluator<'_, E> {
         members: &Configuration,
         clock: &mut impl TimestampSource,
     ) -> Result<Option<Proposal>, RangeError> {
-        self.check_version(ClusterVersion::RANGES)?;
         let present = self.overlay.layout(self.state);
         let next = present.after(change, members, self.limits)?;
         (next != *present).then(|| self.propose(Body::SetLayout(Arc::new(next)), clock)).transpose()

@@ -7,12 +7,10 @@ use storage::engine::Engine;
 use super::{Evaluator, Proposal, RangeError, invalid, within};
 use crate::command::effects::{Body, Change, Written};
 use crate::command::request::limited::LEASES;
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 impl<E: Engine> Evaluator<'_, E> {
     pub(super) fn check_ttl(&self, ttl: Ttl) -> Result<(), RangeError> {
-        // The part with the put may be sent to another node, which has to understand it.
-        self.check_version(ClusterVersion::LEASES)?;
         let (millis, shortest) = (ttl.millis(), self.limits.shortest_ttl_millis);
         if millis < shortest {
             return Err(invalid(format!(

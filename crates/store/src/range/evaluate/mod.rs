@@ -44,7 +44,7 @@ use crate::command::request::limited::ENTRY;
 use crate::command::request::{Depends, Limits, RequestError, Write, WriteOutcome};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeKind;
-use crate::types::{ClusterVersion, TimestampSource};
+use crate::types::TimestampSource;
 
 /// The result of evaluating a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -167,8 +167,7 @@ impl<E: Engine> Evaluator<'_, E> {
                 ControlFlow::Break(Evaluated::Response { outcome, depends: Depends { on } })
             }
             Known::Nothing(record) => {
-                let is_understood = self.state.cluster_version() >= ClusterVersion::SETTLES;
-                ControlFlow::Continue(Some(Record { request: is_understood.then_some(request), ..record }))
+                ControlFlow::Continue(Some(Record { request: Some(request), ..record }))
             }
         })
     }
@@ -207,10 +206,6 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(Evaluated::Response { outcome, depends: lookup.depends() })
     }
 
-    pub(crate) fn check_version(&self, needed: ClusterVersion) -> Result<(), RequestError> {
-        self.state.check_version(self.system, needed)
-    }
-
     fn anchor(&self, first_key: &[u8]) -> Option<Bytes> {
         match self.state.kind() {
             RangeKind::Unsplit | RangeKind::System => None,
@@ -244,7 +239,6 @@ impl<E: Engine> Evaluator<'_, E> {
     ) -> Result<Proposal, RangeError> {
         assert!(timestamp > self.overlay.timestamp(), "timestamps must rise along the log");
         let effects = Effects { epoch: self.state.descriptor().epoch, timestamp, body, anchor };
-        self.check_version(effects.needed_version())?;
         let entry = encode(&effects);
         within(ENTRY, entry.len(), self.limits.entry_bytes)?;
         Ok(Proposal { effects, entry })

@@ -51,16 +51,9 @@ impl<E: Engine> Evaluator<'_, E> {
         if self.overlay.session_count(self.state) < self.limits.sessions {
             return Ok(None);
         }
-        let sessions = self.overlay.live_sessions(self.state);
-        let body = if self.state.cluster_version() >= ClusterVersion::SETTLES {
-            least_used(sessions.collect(), self.overlay.timestamp())
-                .map(|session| Body::CloseSession { session })
-        } else {
-            // The first release can only expire the sessions that have been idle for longest.
-            let oldest = sessions.map(|(active, ..)| active).min();
-            oldest.map(|active| Body::ExpireSessions { floor: active.next() })
-        };
-        body.map(|body| self.propose(body, clock)).transpose()
+        let sessions = self.overlay.live_sessions(self.state).collect();
+        let session = least_used(sessions, self.overlay.timestamp());
+        session.map(|session| self.propose(Body::CloseSession { session }, clock)).transpose()
     }
 
     /// Opens a session, whose id is the timestamp of the entry.
@@ -76,7 +69,7 @@ impl<E: Engine> Evaluator<'_, E> {
             let what = "the limit of open sessions is reached";
             return Err(RequestError::Busy { what, delay_millis: RETRY_MILLIS }.into());
         }
-        self.propose(Body::OpenSession { owner: self.recordable(owner) }, clock)
+        self.propose(Body::OpenSession { owner }, clock)
     }
 
     /// Closes a session. Returns `None` if it has already ended.
@@ -162,11 +155,7 @@ impl<E: Engine> Evaluator<'_, E> {
         )?;
         self.check_room_for_hold()?;
         let expires = Timestamp(now.0.saturating_add(Timestamp::from_millis(millis).0));
-        self.propose_at(
-            now,
-            Body::Hold { id: now.0, timestamp, expires, owner: self.recordable(owner) },
-            None,
-        )
+        self.propose_at(now, Body::Hold { id: now.0, timestamp, expires, owner }, None)
     }
 
     /// Checks that the state at `timestamp` can be held. Returns the timestamp for the entry that does so.

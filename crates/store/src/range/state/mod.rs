@@ -21,7 +21,7 @@ use crate::command::bookmark::Bookmark;
 use crate::command::directory::Directory;
 use crate::command::effects::{Ceiling, Effects, Fingerprint};
 use crate::command::layout::Layout;
-use crate::command::request::{RequestError, WriteOutcome};
+use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Locks};
 use crate::types::{ClusterVersion, Owner};
 
@@ -334,17 +334,6 @@ impl RangeState {
     #[must_use]
     pub fn cluster_version(&self) -> ClusterVersion {
         self.cluster_version
-    }
-
-    /// Checks that all members support a version. An idle user range may not have noted that in its own log yet, so the
-    /// `system` range counts too.
-    pub(crate) fn check_version(
-        &self,
-        system: Option<&Self>,
-        needed: ClusterVersion,
-    ) -> Result<(), RequestError> {
-        let present = system.into_iter().map(Self::cluster_version).fold(self.cluster_version, Ord::max);
-        if needed > present { Err(RequestError::NeedsUpgrade { needed, present }) } else { Ok(()) }
     }
 
     /// Returns the oldest timestamp that can be read.

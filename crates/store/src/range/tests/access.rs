@@ -50,16 +50,6 @@ fn a_policy_replaces_only_the_version_that_it_names() {
 }
 
 #[test]
-fn older_members_get_neither_policies_nor_owners() {
-    let mut leader = Leader::new();
-    let refused = set_policy(&mut leader, Timestamp::ZERO).unwrap_err().to_string();
-    assert!(refused.contains("upgrade all members"), "{refused}");
-    let (session, hold) = own(&mut leader, Some(Owner::named("ann")));
-    leader.commit();
-    assert_eq!((leader.state.sessions()[&session].owner, leader.state.holds()[&hold].owner), (None, None));
-}
-
-#[test]
 fn sessions_and_holds_are_only_for_their_owners() {
     let owners = [None, Some(Owner::named("ann")), Some(Owner::named("bob"))];
     for owner in owners {

@@ -6,7 +6,7 @@ use raft::{Entry, LogIndex, LogPosition, Payload, RangeId, Term};
 use storage::engine::Engine;
 use storage::memory::MemoryEngine;
 
-use crate::command::effects::{Body, Effects, encode};
+use crate::command::effects::{Body, ConditionFailed, Effects, Written, encode};
 use crate::command::request::{
     Attempt, Condition, Limits, Operation, RequestError, Test, Versioned, Write, WriteOutcome,
 };
@@ -133,6 +133,20 @@ impl Leader {
     pub(super) fn done(&mut self, write: Write) -> WriteOutcome {
         self.propose(write);
         self.commit().pop().unwrap().outcome.unwrap()
+    }
+
+    /// The same, but with the entry that the first release wrote: its record has no fingerprint of the request.
+    pub(super) fn done_by_first_release(&mut self, write: Write) {
+        let Evaluated::Propose(Proposal { mut effects, .. }) = self.try_write(write).unwrap() else {
+            panic!("not proposed")
+        };
+        match &mut effects.body {
+            Body::Written(Written { record: Some(record), .. })
+            | Body::ConditionFailed(ConditionFailed { record, .. }) => record.request = None,
+            body => panic!("no record: {body:?}"),
+        }
+        self.accept(Proposal { entry: encode(&effects), effects });
+        self.commit();
     }
 
     pub(super) fn put(&mut self, key: &str, value: &str) -> Timestamp {

@@ -157,7 +157,7 @@ impl History {
         }
         let expected = self.tail().expect(&write, &self.limits);
         let evaluated = self.evaluate(|evaluator, clock| evaluator.write(write.clone(), clock));
-        let (is_numbered, settles) = (write.attempt.is_some(), self.settles());
+        let is_numbered = write.attempt.is_some();
         match (expected, evaluated) {
             (Expected::Refused(refusal), Err(RangeError::Refused(error))) => {
                 assert_eq!(refusal, Refusal::from(&error), "{write:?}");
@@ -173,10 +173,10 @@ impl History {
                 self.check_failure(&write, &unmet, outcome, depends.on.0 as usize);
             }
             (Expected::Unmet(unmet), Ok(Evaluated::Propose(proposal))) if is_numbered => {
-                self.propose(proposal, |model, at| model.written(&write, Some(unmet), settles, at));
+                self.propose(proposal, |model, at| model.written(&write, Some(unmet), at));
             }
             (Expected::Executed, Ok(Evaluated::Propose(proposal))) => {
-                self.propose(proposal, |model, at| model.written(&write, None, settles, at));
+                self.propose(proposal, |model, at| model.written(&write, None, at));
             }
             (expected, evaluated) => panic!("{write:?}: {evaluated:?} instead of {expected:?}"),
         }
@@ -272,11 +272,6 @@ impl History {
         }
     }
 
-    /// Returns whether the leader may propose effects that the first release does not understand.
-    fn settles(&self) -> bool {
-        self.replicas[self.leader].state.cluster_version() >= ClusterVersion::SETTLES
-    }
-
     fn settle(&mut self) {
         let tail = &self.models[self.log.len()];
         let Some(attempt) = self.random.attempt(tail) else { return };
@@ -289,10 +284,9 @@ impl History {
                 let session = &self.models[depends.on.0 as usize].sessions[&attempt.session];
                 assert_eq!(session.writes.get(&attempt.number), Some(&kept), "the outcome may still be lost");
             }
-            (Ok(None), Ok(Evaluated::Propose(proposal))) if self.settles() => {
+            (Ok(None), Ok(Evaluated::Propose(proposal))) => {
                 self.propose(proposal, |model, timestamp| model.given_up(&attempt, timestamp));
             }
-            (Ok(None), Err(RangeError::Refused(RequestError::NeedsUpgrade { .. }))) if !self.settles() => {}
             (expected, settled) => panic!("{attempt:?}: {settled:?} instead of {expected:?}"),
         }
     }
@@ -302,12 +296,8 @@ impl History {
         let Some(session) = sessions.get(self.random.below(self.limits.sessions + 2)).copied() else {
             return;
         };
-        match self.evaluate(|evaluator, clock| evaluator.close_session(session, clock)) {
-            Ok(proposal) => {
-                self.propose(proposal.unwrap(), |model, timestamp| model.closed(session, timestamp));
-            }
-            Err(_) => assert!(!self.settles()),
-        }
+        let proposal = self.evaluate(|evaluator, clock| evaluator.close_session(session, clock)).unwrap();
+        self.propose(proposal.unwrap(), |model, timestamp| model.closed(session, timestamp));
         let unknown = session.next();
         if !self.tail().sessions.contains_key(&unknown) {
             assert_eq!(self.evaluate(|evaluator, clock| evaluator.close_session(unknown, clock)), Ok(None));
@@ -321,14 +311,7 @@ impl History {
         let Some(proposal) = room else { return };
         match proposal.effects.body {
             Body::CloseSession { session } => {
-                assert!(self.settles());
                 self.propose(proposal, |model, timestamp| model.closed(session, timestamp));
-            }
-            Body::ExpireSessions { floor } => {
-                assert!(!self.settles());
-                let ended = self.tail().sessions.values().filter(|session| session.active < floor).count();
-                assert_eq!(ended, 1);
-                self.propose(proposal, |model, timestamp| model.expired(floor, timestamp));
             }
             body => panic!("{body:?}"),
         }

@@ -17,14 +17,14 @@ use crate::range::{Descriptor, FIRST_USER_RANGE, RangeState, StateError, apply};
 use crate::types::codec::Malformed;
 use crate::types::{ClusterVersion, Owner};
 
-/// Returns a leader whose range has every kind of local state.
+/// Returns a leader whose range has every kind of local state that the first release wrote.
 fn full() -> Leader {
     let mut leader = Leader::new();
     let (one, two) = (leader.open_session(), leader.open_session());
-    leader.done(numbered(operations([put("a", "1")]), one, 1, 1));
-    leader.done(numbered(operations([put("b", "1")]), one, 2, 1));
+    leader.done_by_first_release(numbered(operations([put("a", "1")]), one, 1, 1));
+    leader.done_by_first_release(numbered(operations([put("b", "1")]), one, 2, 1));
     let failing = put_if([condition("a", Test::ValueIs(bytes("2")))], "c", "x");
-    leader.done(numbered(failing, two, 7, 5));
+    leader.done_by_first_release(numbered(failing, two, 7, 5));
     leader.open_session();
     let now = leader.state.applied().timestamp;
     let hold =
@@ -34,11 +34,11 @@ fn full() -> Leader {
     assert!(leader.raise_gc_threshold(one));
     leader.commit();
     leader.physical(5_000);
-    leader.done(numbered(operations([put("a", "2")]), one, 3, 2));
+    leader.done_by_first_release(numbered(operations([put("a", "2")]), one, 3, 2));
     leader.expire_sessions(Timestamp::from_millis(5_000));
     leader.commit();
     let failing = put_if([condition("a", Test::ValueIs(bytes("1")))], "c", "x");
-    leader.done(numbered(failing, one, 4, 2));
+    leader.done_by_first_release(numbered(failing, one, 4, 2));
     leader
 }
 
@@ -87,7 +87,7 @@ fn the_format_of_range_local_state_never_changes() {
 #[test]
 fn the_format_of_both_halves_of_a_split_never_changes() {
     let mut leader = full();
-    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::RANGES });
+    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion(4) });
     leader.commit();
     let ceiling = Ceiling { timestamp: Timestamp(77), next_range: raft::RangeId(9) };
     leader.accept_body(Body::Ceiling(ceiling));
@@ -118,7 +118,7 @@ fn the_format_of_both_halves_of_a_split_never_changes() {
 #[test]
 fn the_format_of_conflicts_locks_and_commits_never_changes() {
     let mut leader = Leader::new();
-    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::TRANSACTIONS });
+    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion(5) });
     leader.commit();
     let since = leader.open_session();
     let written_at = leader.put("a", "1");

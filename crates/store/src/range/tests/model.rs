@@ -74,7 +74,6 @@ pub(super) enum Refusal {
     Expired,
     Acknowledged,
     GivenUp,
-    NeedsUpgrade,
     Other,
 }
 
@@ -86,7 +85,6 @@ impl From<&RequestError> for Refusal {
             RequestError::SessionExpired { .. } => Refusal::Expired,
             RequestError::AlreadyAcknowledged { .. } => Refusal::Acknowledged,
             RequestError::GivenUp { .. } => Refusal::GivenUp,
-            RequestError::NeedsUpgrade { .. } => Refusal::NeedsUpgrade,
             _ => Refusal::Other,
         }
     }
@@ -192,15 +190,8 @@ impl Model {
         Model { timestamp, outcome: None, ..self.clone() }
     }
 
-    /// Returns the state after a write. `unmet` is the condition that did not hold, and `names_request` says whether
-    /// the record contains a fingerprint of the request.
-    pub(super) fn written(
-        &self,
-        write: &Write,
-        unmet: Option<Unmet>,
-        names_request: bool,
-        timestamp: Timestamp,
-    ) -> Model {
+    /// Returns the state after a write. `unmet` is the condition that did not hold.
+    pub(super) fn written(&self, write: &Write, unmet: Option<Unmet>, timestamp: Timestamp) -> Model {
         let mut next = self.then(timestamp);
         let outcome = match unmet {
             Some(Unmet { index, version, value }) => {
@@ -213,7 +204,7 @@ impl Model {
             }
         };
         if let Some(attempt) = write.attempt {
-            let request = names_request.then(|| request(write));
+            let request = Some(request(write));
             next.keep(&attempt, Kept { outcome: Some(outcome.clone()), request });
         }
         next.outcome = Some(outcome);

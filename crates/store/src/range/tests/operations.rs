@@ -2,7 +2,6 @@ use super::fixture::{Leader, bytes, condition, delete, delete_range, operations,
 use crate::command::effects::{Body, Change};
 use crate::command::request::{Limits, Operation, RequestError, Test, Write, WriteOutcome};
 use crate::range::Evaluated;
-use crate::types::ClusterVersion;
 
 fn changes(leader: &mut Leader, write: Write) -> (Vec<Change>, u64) {
     match leader.try_write(write).unwrap() {
@@ -152,16 +151,6 @@ fn a_delete_range_accepts_values_of_any_size() {
     }
     leader.limits.looked_at = 4;
     assert_eq!(changes(&mut leader, operations([delete_range("a", "")])).1, 4);
-}
-
-#[test]
-fn effects_that_need_an_upgrade_are_not_proposed() {
-    let mut leader = Leader::new();
-    leader.put("k", "1");
-    leader.state.cluster_version = ClusterVersion(0);
-    let refused = leader.refused(operations([put("k", "2")]));
-    let (needed, present) = (ClusterVersion::FIRST, ClusterVersion(0));
-    assert_eq!(refused, RequestError::NeedsUpgrade { needed, present });
 }
 
 #[test]

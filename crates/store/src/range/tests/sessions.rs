@@ -6,7 +6,6 @@ use super::fixture::{Leader, bytes, condition, load, numbered, operations, put, 
 use crate::command::effects::Body;
 use crate::command::request::{RequestError, Test, Write};
 use crate::range::{Evaluated, Overlay, RangeError};
-use crate::types::ClusterVersion;
 
 fn write(session: Timestamp, number: u64, acknowledged_below: u64) -> Write {
     numbered(operations([put("k", &number.to_string())]), session, number, acknowledged_below)
@@ -250,18 +249,6 @@ fn a_session_that_has_written_outlasts_those_that_never_did() {
 }
 
 #[test]
-fn before_the_upgrade_the_longest_idle_session_makes_room() {
-    let mut leader = Leader::new();
-    leader.limits.sessions = 3;
-    let [first, second, third] = [(); 3].map(|()| leader.open_session());
-    leader.done(write(first, 1, 1));
-    let fourth = open(&mut leader);
-    leader.commit();
-    assert!(leader.state.sessions().keys().eq(&[first, third, fourth]));
-    assert_eq!(leader.refused(write(second, 1, 1)), RequestError::SessionExpired { session: second });
-}
-
-#[test]
 fn a_closed_session_leaves_nothing_behind() {
     let mut leader = full(10);
     let (closed, other) = (leader.open_session(), leader.open_session());
@@ -357,23 +344,13 @@ fn reusing_a_number_for_another_request_is_invalid() {
 }
 
 #[test]
-fn no_new_effects_are_proposed_to_the_first_release() {
+fn a_record_of_the_first_release_matches_any_request_with_its_number() {
     let mut leader = Leader::new();
     let session = leader.open_session();
     let old = numbered(operations([put("k", "1")]), session, 1, 1);
-    let Evaluated::Propose(proposal) = leader.try_write(old.clone()).unwrap() else { panic!("not proposed") };
-    assert_eq!(proposal.effects.needed_version(), ClusterVersion::FIRST);
-    leader.accept(proposal);
-    leader.commit();
-    let (needed, present) = (ClusterVersion::SETTLES, ClusterVersion::FIRST);
-    let needs_upgrade = RangeError::Refused(RequestError::NeedsUpgrade { needed, present });
-    assert_eq!(leader.settle(session, 2), Err(needs_upgrade.clone()));
-    // A recorded outcome can still be returned.
-    assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Response { outcome: Some(_), .. })));
-    let close = leader.evaluate(|evaluator, clock| evaluator.close_session(session, clock));
-    assert_eq!(close, Err(needs_upgrade));
-    // A record from before the upgrade matches any request with its number.
+    leader.done_by_first_release(old.clone());
     leader.upgrade();
+    assert!(matches!(leader.settle(session, 1), Ok(Evaluated::Response { outcome: Some(_), .. })));
     leader.answer(old);
     leader.answer(numbered(operations([put("k", "2")]), session, 1, 1));
 }

@@ -11,7 +11,7 @@ use crate::range::Proposal;
 use crate::replica::oracle::Job;
 use crate::replica::requests::{HeldResponse, Refused, Waiting};
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::types::{ClusterVersion, LeaseName};
+use crate::types::LeaseName;
 
 /// The keep-alives that wait for the next entry of a leadership.
 #[derive(Debug, Default)]
@@ -67,11 +67,7 @@ impl Replica {
                 let what = "too many keep-alives are waiting";
                 return Err(RequestError::Busy { what, delay_millis: SHORT_MILLIS }.into());
             }
-            let Some(lease) = lease_of(&call) else {
-                return Ok(evaluator.check_version(ClusterVersion::ETCD)?);
-            };
-            evaluator.check_version(ClusterVersion::LEASES)?;
-            evaluator.check_key(&lease.key).map(drop)
+            lease_of(&call).map_or(Ok(()), |lease| evaluator.check_key(&lease.key).map(drop))
         })?;
         match (checked, &mut self.leadership) {
             (Ok(()), Some(leadership)) => {

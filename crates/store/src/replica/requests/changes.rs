@@ -19,7 +19,6 @@ use crate::range::RangeState;
 use crate::range::read::changes_page;
 use crate::replica::error::refusal;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::types::ClusterVersion;
 
 /// Returns the timestamp above which a lock may still change some of these keys, if there is such a lock.
 pub(super) fn locked_above(state: &RangeState, keys: &Bounds) -> Option<Timestamp> {
@@ -41,7 +40,7 @@ impl Replica {
         if !self.is_ready_to_lead() {
             return Err(self.not_ready());
         }
-        self.state.check_version(context.system.map(Replica::state), ClusterVersion::WATCH)
+        Ok(())
     }
 
     /// Answers with a page, or lets the request wait. All writes up to a snapshot timestamp are applied by now.

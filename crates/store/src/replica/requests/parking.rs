@@ -1,12 +1,13 @@
-//! Requests that arrive during a split or a merge, while the leader changes, or while a cluster begins.
-//! These take a few round trips, so the requests wait here for a moment instead of making their clients back off.
+//! Requests that arrive during a split or a merge, while the leader changes, or while the cluster raises its
+//! version to a supported one. These take a few round trips, so the requests wait here for a moment instead of making
+//! their clients back off.
 
 use raft::Time;
 
 use crate::command::request::{Call, Query, Read, Request};
 use crate::mutant::{Mutant, planted};
 use crate::replica::reshape::RESHAPING;
-use crate::replica::version::BEGINNING;
+use crate::replica::version::RAISING_VERSION;
 use crate::replica::{Context, Outbox, Replica, Settings};
 
 /// How long requests wait, in heartbeats. After that they are refused at once until the range has settled.
@@ -72,7 +73,7 @@ impl Replica {
     /// Returns whether it is about to change who serves the keys of this range, or how.
     pub(in crate::replica) fn is_unsettled(&self) -> bool {
         self.is_reshaping()
-            || self.is_beginning()
+            || self.is_raising_version()
             || match &self.leadership {
                 Some(leadership) => leadership.overlay.is_none() || self.group.raft().is_transferring(),
                 // Clients look for the leader of the first range themselves.
@@ -104,7 +105,7 @@ impl Replica {
         let waits = match &call.request {
             Request::CatchUp => false,
             // It only needs a read index, which a leader also gives during a transfer.
-            Request::Begin => is_reshaping || self.is_beginning(),
+            Request::Begin => is_reshaping || self.is_raising_version(),
             Request::Read(Read { query: Query::Changes(_), .. }) => is_reshaping || self.is_unsettled(),
             Request::Read(read) if !self.is_for_leader(context, &read.query, read.consistency) => {
                 is_reshaping
@@ -117,8 +118,8 @@ impl Replica {
         let call = self.pending.parking.park(call, context.now.time, context.settings)?;
         if is_reshaping {
             out.refuse(call.token, RESHAPING);
-        } else if self.is_beginning() {
-            out.refuse(call.token, BEGINNING);
+        } else if self.is_raising_version() {
+            out.refuse(call.token, RAISING_VERSION);
         } else {
             return Some(call);
         }

@@ -11,7 +11,6 @@ use super::split::check_count;
 use crate::command::request::{Limits, Request};
 use crate::range::RangeKind;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
-use crate::types::ClusterVersion;
 
 /// How many keys are sampled between two rounds of maintenance.
 const SAMPLES: usize = 8;
@@ -72,12 +71,8 @@ impl Replica {
         context: &Context<'_, L, E>,
         out: &mut Outbox,
     ) -> Result<(), StoreFault> {
-        // Writes must stay atomic across the split.
-        let first = &context.system.unwrap_or(self).state;
-        let (version, layout) = (first.cluster_version(), Arc::clone(first.layout()));
-        let may_split = version >= ClusterVersion::TRANSACTIONS
-            && self.state.kind().has_keys()
-            && check_count(context).is_ok();
+        let layout = Arc::clone(context.system.unwrap_or(self).state.layout());
+        let may_split = self.state.kind().has_keys() && check_count(context).is_ok();
         // A snapshot that is on its way has to start over. But a slow or failing one must not let the range grow for
         // ever.
         let spares_copy = self.is_sending_snapshot() && !self.is_far_too_large(context);

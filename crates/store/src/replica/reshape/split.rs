@@ -16,7 +16,6 @@ use crate::replica::group::LogSize;
 use crate::replica::leases::Timers;
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, SnapshotEvent, StoreFault};
-use crate::types::ClusterVersion;
 
 /// The maximum number of user ranges.
 pub const MAX_RANGES: usize = 250_000;
@@ -47,7 +46,7 @@ impl Replica {
     /// The same, but a split of an earlier leader may also be among the committed entries that are not applied yet.
     pub(in crate::replica) fn may_be_splitting(&self) -> bool {
         let is_applying = self.leads() && self.overlay().is_none() && !self.has_applied_all();
-        self.is_reshaping() || is_applying && self.state.cluster_version() >= ClusterVersion::RANGES
+        self.is_reshaping() || is_applying
     }
 
     pub(crate) fn has_applied_all(&self) -> bool {

@@ -18,7 +18,6 @@ use crate::mutant::{Mutant, planted};
 use crate::range::{Evaluated, Prescan, RangeError, Voted};
 use crate::replica::requests::Refused;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
-use crate::types::ClusterVersion;
 
 /// The limit for the parts that are sent again in one round, in bytes. They share their way with heartbeats.
 const REPEATED_BYTES: usize = 2 << 20;
@@ -153,7 +152,7 @@ impl Replica {
         context: &Context<'_, L, E>,
         request: &Request,
     ) -> bool {
-        context.system.is_some_and(|system| system.state().cluster_version() >= ClusterVersion::TRANSACTIONS)
+        context.system.is_some()
             && matches!(request, Request::Write(write) if self.state.descriptor().crossed_by(write).is_some())
             && !planted(Mutant::SpanningWriteExecuted)
     }

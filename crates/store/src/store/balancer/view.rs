@@ -12,7 +12,6 @@ use crate::command::layout::Drain;
 use crate::mutant::{Mutant, planted};
 use crate::replica::{Now, Peers, Replica, Settings};
 use crate::store::network::{Links, is_alive};
-use crate::types::ClusterVersion;
 
 /// What an empty range counts for, in bytes.
 const LEAST_BYTES: u64 = 1 << 20;
@@ -47,9 +46,7 @@ impl ClusterView<'_> {
     /// Collects the input of a plan. The cost does not depend on the number of ranges.
     pub(super) fn job(&self, basis: Basis, health: impl Fn(NodeId) -> Health) -> PlanJob {
         let quorums = quorums(self.system, |node| !basis.unreliable.contains(&node));
-        // Without transactions, a write over several ranges is refused for good. After a merge, a late copy would succeed.
-        let merges =
-            basis.layout.merges && self.system.state().cluster_version() >= ClusterVersion::TRANSACTIONS;
+        let merges = basis.layout.merges;
         PlanJob {
             begun: self.now.time,
             basis,

@@ -4,7 +4,6 @@ use raft::{ClusterId, Configuration, DiskId, Entry, NodeId, Payload, RangeId};
 use storage::FIRST_RANGE;
 use storage::log_store::{FirstVoters, LogReader, LogStoreError, StoredReplica};
 
-use super::changes::FORMER_MAX_MEMBERS;
 use crate::store::AdminError;
 
 /// Checks the voters in a bootstrap request, and returns the node that `disk` is among them.
@@ -20,8 +19,7 @@ pub(super) fn check_voters(voters: &[(NodeId, DiskId)], disk: DiskId) -> Result<
     if configuration.members.len() != voters.len() || disks.len() != voters.len() {
         return refused("the first voters name a node or a disk twice");
     }
-    // Nothing is known yet about the programs of the others.
-    if me == NodeId(0) || voters.len() > FORMER_MAX_MEMBERS || !configuration.is_sound() {
+    if me == NodeId(0) || voters.len() > raft::MAX_MEMBERS || !configuration.is_sound() {
         return refused("there are too many first voters, or one has an invalid id: ids start at 1");
     }
     Ok(me)

@@ -1,8 +1,6 @@
 //! Changes of the cluster's members. In a split cluster, a removal is a [decommission](super::decommission), unless the
 //! node is gone for certain.
 
-use std::collections::BTreeSet;
-
 use raft::{Change, ChangeError, ChangeResult, LogPosition};
 use storage::FIRST_RANGE;
 use storage::engine::Engine;
@@ -12,16 +10,12 @@ use super::decommission::Action;
 use crate::command::layout::{Drain, LayoutChange};
 use crate::command::request::{Request, Token};
 use crate::mutant::{Mutant, planted};
-use crate::replica::{Now, Replica};
+use crate::replica::Now;
 use crate::store::balancer::check_dispensable;
 use crate::store::{AdminError, AdminResponse, Store};
-use crate::types::ClusterVersion;
 
 /// How long a call waits for the user ranges, in election timeouts.
 const TIMEOUT_ELECTIONS: u32 = 3;
-
-/// The most members that programs before [`ClusterVersion::MANY_MEMBERS`] can read from their logs.
-pub(super) const FORMER_MAX_MEMBERS: usize = 64;
 
 /// When the nodes that a call removes leave.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -101,9 +95,6 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         planned_on: LogPosition,
         changes: Vec<Change>,
     ) -> Result<(), AdminError> {
-        if let Some(first) = self.replicas.first().filter(|first| first.leads()) {
-            check_size(first, &changes)?;
-        }
         let proposed =
             self.with(now, FIRST_RANGE, |first, _, _| first.change(now, token, planned_on, changes));
         Ok(proposed.ok_or(AdminError::NoReplica { range: FIRST_RANGE })??)
@@ -138,24 +129,4 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             self.admin_responses.extend(self.decommission.abandon().map(|token| (token, Err(error))));
         }
     }
-}
-
-/// Refuses to add more members than the program of some member may allow.
-fn check_size(first: &Replica, changes: &[Change]) -> Result<(), AdminError> {
-    if first.state().cluster_version() >= ClusterVersion::MANY_MEMBERS {
-        return Ok(());
-    }
-    let mut members: BTreeSet<_> = first.configuration().members.keys().collect();
-    for change in changes {
-        match change {
-            Change::AddLearner { node, .. } | Change::AddReplica { node, .. } => {
-                if members.insert(node) && members.len() > FORMER_MAX_MEMBERS {
-                    return Err(AdminError::NeedsUpgrade { limit: FORMER_MAX_MEMBERS });
-                }
-            }
-            Change::Remove { node } => _ = members.remove(node),
-            Change::Reserve { .. } | Change::Promote { .. } | Change::Demote { .. } => {}
-        }
-    }
-    Ok(())
 }

@@ -31,9 +31,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         };
         let id = RequestId { boot: self.membership.boot(), number };
         for member in owing {
-            if member == self.peers.me() || self.links.is_current(member.node) {
-                self.tell(now, member, ControlMessage::AskInventory(id));
-            }
+            self.tell(now, member, ControlMessage::AskInventory(id));
         }
     }
 

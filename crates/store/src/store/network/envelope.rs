@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 use raft::codec::{DecodeError, MAX_MESSAGES, decode_envelope, encode_envelope};
-use raft::{Body, ClusterId, Entry, Envelope, Header, Message, Outgoing, Peer, Target};
+use raft::{Body, ClusterId, Entry, Envelope, Header, Message, NodeId, Outgoing, Peer, Target};
+use thiserror::Error;
 
 use crate::command::control::{self, ControlMessage};
+use crate::mutant::{Mutant, planted};
 use crate::types::ClusterVersion;
 use crate::types::codec::Reader;
 
@@ -15,7 +17,7 @@ const ENVELOPE_MESSAGES: usize = 16 * 1024;
 const ENVELOPE_BYTES: usize = 4 << 20;
 /// The first byte of the encoding.
 const FORMAT: u8 = 1;
-/// The first byte if control messages follow the report. Only nodes that know ranges are sent any.
+/// The first byte if control messages follow the report.
 const WITH_CONTROL: u8 = 2;
 /// The encoded length of the format, clock, spare space and version.
 const REPORT: usize = 21;
@@ -36,7 +38,31 @@ pub struct NodeEnvelope {
     pub supported: ClusterVersion,
 }
 
+/// The sender of an envelope runs a program that is too old to work with this program.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[error(
+    "node {node} only supports cluster version {}, but this node needs at least version {}: start the same program on \
+     node {node}",
+    supported.0,
+    ClusterVersion::MIN_SUPPORTED.0
+)]
+pub struct PeerTooOld {
+    node: NodeId,
+    supported: ClusterVersion,
+}
+
 impl NodeEnvelope {
+    /// Checks that the sender supports [`ClusterVersion::MIN_SUPPORTED`]. The store drops the envelope otherwise.
+    ///
+    /// # Errors
+    /// The sender's program is too old.
+    pub fn check_version(&self) -> Result<(), PeerTooOld> {
+        if self.supported < ClusterVersion::MIN_SUPPORTED && !planted(Mutant::OldPeerAccepted) {
+            return Err(PeerTooOld { node: self.envelope.header.from.node, supported: self.supported });
+        }
+        Ok(())
+    }
+
     /// Appends the encoded envelope to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.put_u8(if self.control_messages.is_empty() { FORMAT } else { WITH_CONTROL });

@@ -15,8 +15,7 @@ use crate::replica::Settings;
 /// A link counts as cut for good after this many election timeouts. A node that starts needs less to open its own.
 const LASTING: u32 = 3;
 
-/// What this node knows about the links between the members. Nodes of version 0.1.0 report none, so they are neither
-/// the end of a detour nor on its way.
+/// What this node knows about the links between the members.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     /// The last report of each member that is heard directly, and how long this node has listened in vain since.
@@ -34,12 +33,6 @@ struct Detour {
 }
 
 impl Links {
-    /// Returns whether a node is heard, and newer than version 0.1.0, which must not be sent the control messages added
-    /// since.
-    pub(crate) fn is_current(&self, node: NodeId) -> bool {
-        self.heard.contains_key(&node)
-    }
-
     /// Returns the report of a node if the link to it works in both directions.
     fn report(&self, node: NodeId) -> Option<&Reachability> {
         let (reachability, _) = self.heard.get(&node)?;

@@ -3,7 +3,7 @@
 mod envelope;
 mod links;
 
-pub use envelope::NodeEnvelope;
+pub use envelope::{NodeEnvelope, PeerTooOld};
 pub(super) use links::Links;
 
 use std::collections::BTreeMap;

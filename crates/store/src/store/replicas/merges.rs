@@ -79,13 +79,11 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             append.entries.retain(|entry| entry.index < merge);
             return applied >= append.commit;
         }
-        if self.links.is_current(header.from.node) {
-            let leader = Target { node: header.from.node, disk: header.from.disk };
-            self.outbox
-                .network
-                .control_messages
-                .push((leader, ControlMessage::LacksHalf { left: message.range, merge }));
-        }
+        let leader = Target { node: header.from.node, disk: header.from.disk };
+        self.outbox
+            .network
+            .control_messages
+            .push((leader, ControlMessage::LacksHalf { left: message.range, merge }));
         true
     }
 

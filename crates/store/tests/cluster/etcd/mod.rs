@@ -18,7 +18,6 @@ use store::mutant::Mutant;
 use store::range::SkippingView;
 use store::range::etcd::Reader;
 use store::replica::Settings;
-use store::types::ClusterVersion;
 
 use crate::cluster::catches;
 use crate::cluster::node::id;
@@ -103,22 +102,6 @@ impl World {
         self.run(Command::Compact(revision));
         self.pass_millis(5 * SWEEP_DELAY_MILLIS);
     }
-}
-
-#[test]
-fn the_keyspace_waits_for_the_upgrade_of_all_members() {
-    let mut world = cluster_with(|settings| settings.supported = ClusterVersion::REGIONS);
-    for command in [put("k", "v"), grant(1), Command::KeepAlive(1), Command::Compact(1), Command::Leases] {
-        assert!(matches!(world.routed(request(command)), Err(RequestError::NeedsUpgrade { .. })));
-    }
-    for at in 0..3 {
-        assert!(matches!(world.routed(request(put("k", "v"))), Err(RequestError::NeedsUpgrade { .. })));
-        world.crash(at);
-        world.nodes[at].settings.supported = ClusterVersion::ETCD;
-        world.settle();
-    }
-    world.until("the upgrade", |world| world.status(0).unwrap().cluster_version == ClusterVersion::ETCD);
-    assert_eq!(world.run(put("k", "v")), 2);
 }
 
 #[test]

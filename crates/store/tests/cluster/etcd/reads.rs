@@ -4,7 +4,6 @@ use store::command::etcd::{Command, Error, KeyRange, Operation, Range, Txn};
 use store::command::request::{Consistency, Request};
 use store::mutant::Mutant;
 use store::range::etcd::Counts;
-use store::types::ClusterVersion;
 
 use super::{all_at, cluster, cluster_with, delete, only, put, request};
 use crate::cluster::world::World;
@@ -107,7 +106,7 @@ fn no_reader_shows_a_part_of_a_snapshot() {
 
 /// Cuts off a leader whose lease holds, together with one of its four followers. Checks that neither answers.
 fn assert_no_answer_from_a_minority(asked: Request, is_follower: bool) {
-    let mut world = World::of(3, 5, ClusterVersion::NEWEST);
+    let mut world = World::new(3, 5);
     world.bootstrap(5);
     world.done(request(put("k", "v")));
     world.settle();

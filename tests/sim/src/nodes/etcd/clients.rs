@@ -116,8 +116,7 @@ impl World {
                 RequestError::NoLeader
                 | RequestError::NotLeader { .. }
                 | RequestError::Busy { .. }
-                | RequestError::Removed
-                | RequestError::NeedsUpgrade { .. },
+                | RequestError::Removed,
             ) => {}
             Err(RequestError::TooLarge { .. }) if may_be_too_large => {}
             Err(RequestError::DiskReserve { .. })
