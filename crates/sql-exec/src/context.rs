@@ -72,6 +72,7 @@ impl Frame {
             budget: runtime.budget,
             sequences: runtime.sequences,
             mark: self.mark,
+            may_wait: plan.waits,
             pending: &mut self.pending,
             shared: &mut self.shared,
             registers: &mut self.registers,
@@ -89,6 +90,8 @@ pub(crate) struct Context<'a> {
     pub sequences: &'a mut dyn Sequences,
     /// The start of the statement.
     pub mark: Mark,
+    /// Whether the expressions that are now evaluated may [wait](sql_ir::Expr::waits).
+    pub may_wait: bool,
     /// What the writes of the statement leave for its end.
     pub pending: &'a mut write::Pending,
     pub shared: &'a mut Shared,
@@ -145,16 +148,26 @@ impl Context<'_> {
         if planted(Mutant::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
     }
 
-    /// Counts a step, and returns whether it is time to let other tasks run, and the session cancel the statement.
-    pub fn step(&mut self) -> bool {
-        self.shared.steps = (self.shared.steps + 1) % STEPS_PER_TURN;
-        self.shared.steps == 0 || self.environment.has_worked_hard()
+    pub fn count_step(&mut self) {
+        self.shared.steps += 1;
+    }
+
+    /// Returns whether it is time to call [`Context::end_turn`].
+    pub fn is_turn_over(&self) -> bool {
+        self.shared.steps >= STEPS_PER_TURN || self.environment.has_worked_hard()
+    }
+
+    /// Lets other tasks run, and the session cancel the statement.
+    pub async fn end_turn(&mut self) {
+        self.shared.steps = 0;
+        self.environment.yield_now().await;
     }
 
     /// Counts a step of a long loop, and now and then lets other tasks run.
     pub async fn tick(&mut self) {
-        if self.step() {
-            self.environment.yield_now().await;
+        self.count_step();
+        if self.is_turn_over() {
+            self.end_turn().await;
         }
     }
 }

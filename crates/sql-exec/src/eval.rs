@@ -33,7 +33,7 @@ fn registers_of(expr: &Expr) -> usize {
 impl Context<'_> {
     /// Evaluates an expression.
     pub async fn eval(&mut self, expr: &Expr) -> Result<Value> {
-        if self.plan.waits && expr.waits() {
+        if self.may_wait && expr.waits() {
             self.eval_waiting(expr).await
         } else {
             self.evaluator().eval(expr)

@@ -2,26 +2,40 @@
 
 use std::sync::Arc;
 
+use self_cell::self_cell;
 use sql_ir::Plan;
 use sql_types::{Result, Value};
 
 use crate::context::{Context, Frame};
-use crate::operators::Cursor;
+use crate::operators::{Executor, Node, build};
 use crate::{RowSource, Runtime, write};
+
+self_cell!(
+    /// The executors of a plan, together with the plan that they borrow.
+    struct Tree {
+        owner: Arc<Plan>,
+        #[not_covariant]
+        dependent: Node,
+    }
+);
+
+impl Tree {
+    fn root(&mut self) -> &mut dyn Executor {
+        self.with_dependent_mut(|_, root| &mut **root as &mut dyn Executor)
+    }
+}
 
 /// One run of a plan. It borrows nothing between calls, so a portal or a cursor can keep it.
 pub struct Execution {
     plan: Arc<Plan>,
     frame: Frame,
-    cursor: Cursor,
     stage: Stage,
     row: Vec<Value>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     New,
-    Running,
+    Running(Tree),
     Done,
 }
 
@@ -29,7 +43,7 @@ impl Execution {
     /// Prepares a run, which sees what the transaction has written until now.
     pub fn new(plan: Arc<Plan>, parameters: Vec<Value>, runtime: &mut Runtime<'_>) -> Self {
         let frame = Frame::new(&plan, parameters, runtime.transaction.mark());
-        Self { plan, frame, cursor: Cursor::default(), stage: Stage::New, row: Vec::new() }
+        Self { plan, frame, stage: Stage::New, row: Vec::new() }
     }
 
     /// Makes an `INSERT` of one row of parameters insert all these rows instead, as one statement.
@@ -42,29 +56,30 @@ impl Execution {
     /// Long work yields to other tasks now and then. To cancel it, drop the future. After that or after an error, the
     /// execution must be dropped too.
     pub async fn next(&mut self, runtime: &mut Runtime<'_>) -> Result<Option<&[Value]>> {
-        if self.stage == Stage::Done {
-            return Ok(None);
+        let is_first = matches!(self.stage, Stage::New);
+        if is_first {
+            self.stage = Stage::Running(Tree::try_new(self.plan.clone(), |plan| build(plan, &plan.root))?);
         }
+        let Stage::Running(tree) = &mut self.stage else { return Ok(None) };
         let plan = &*self.plan;
         let mut cx = self.frame.context(plan, runtime);
-        let has_row = cx.next(&plan.root, &mut self.cursor).await?;
+        let has_row = cx.next(tree.root()).await?;
         self.row.clear();
         if has_row && let Some(outputs) = &plan.outputs {
             for output in outputs {
                 self.row.push(cx.eval(&output.value).await?);
             }
         }
-        if self.stage == Stage::New && plan.modifies {
+        if is_first && plan.modifies {
             Box::pin(finish_writes(&mut cx)).await?;
         }
         if has_row {
-            self.stage = Stage::Running;
             return Ok(Some(&self.row));
         }
         // A portal may stay open for long, and should not hold memory meanwhile.
         cx.shared.caches.clear();
         cx.shared.members.clear();
-        (self.stage, self.cursor) = (Stage::Done, Cursor::default());
+        self.stage = Stage::Done;
         Ok(None)
     }
 
@@ -80,7 +95,7 @@ async fn finish_writes(cx: &mut Context<'_>) -> Result<()> {
     let plan = cx.plan;
     for cte in plan.ctes.iter().rev().flatten() {
         if cte.modifies {
-            cx.next(&cte.root, &mut Cursor::default()).await?;
+            cx.next(&mut *build(plan, &cte.root)?).await?;
         }
     }
     write::finish(cx).await

@@ -6,7 +6,7 @@ use sql_ir::{Expr, Junction, Operator, Subplan, Subquery, SubqueryId};
 use sql_types::{Error, Reservation, Result, Value, bail};
 
 use crate::context::{Context, Row, size_of_row};
-use crate::operators::Cursor;
+use crate::operators::build;
 
 /// The rows on the right of an `IN`.
 pub(crate) struct Members {
@@ -26,15 +26,19 @@ impl<'a> Context<'a> {
 
     pub async fn subquery(&mut self, id: SubqueryId, usage: &Subquery) -> Result<Value> {
         let Subplan { root, has_members, .. } = self.subplan(id)?;
-        let cursor = &mut Cursor::default();
+        if *has_members && let Subquery::Any(test) = usage {
+            return self.is_member(id, root, test.terms()).await;
+        }
+        let mut rows = build(self.plan, root)?;
+        let rows = &mut *rows;
         match usage {
-            Subquery::Exists => Ok(Value::Bool(self.next(root, cursor).await?)),
+            Subquery::Exists => Ok(Value::Bool(self.next(rows).await?)),
             Subquery::Scalar(value) => {
-                if !self.next(root, cursor).await? {
+                if !self.next(rows).await? {
                     return Ok(Value::Null);
                 }
                 let value = self.eval(value).await?;
-                if self.next(root, cursor).await? {
+                if self.next(rows).await? {
                     bail!(
                         CARDINALITY_VIOLATION,
                         "more than one row returned by a subquery used as an expression"
@@ -44,17 +48,16 @@ impl<'a> Context<'a> {
             }
             Subquery::Array(value) => {
                 let (mut elements, mut memory) = (Vec::new(), self.budget.reserve());
-                while self.next(root, cursor).await? {
+                while self.next(rows).await? {
                     let element = self.eval(value).await?;
                     memory.grow(element.size())?;
                     elements.push(element);
                 }
                 Value::try_array(elements.into_iter().map(Ok))
             }
-            Subquery::Any(test) if *has_members => self.is_member(id, root, test.terms()).await,
             Subquery::Any(test) => {
                 let mut junction = Junction::new(true);
-                while self.next(root, cursor).await? && !junction.add(&self.eval(test).await?) {}
+                while self.next(rows).await? && !junction.add(&self.eval(test).await?) {}
                 Ok(junction.finish())
             }
         }
@@ -91,8 +94,8 @@ impl<'a> Context<'a> {
     async fn members(&mut self, root: &Operator, equalities: &[Expr]) -> Result<Members> {
         let memory = self.budget.reserve();
         let mut members = Members { complete: BTreeSet::new(), with_nulls: BTreeSet::new(), memory };
-        let mut cursor = Cursor::default();
-        while self.next(root, &mut cursor).await? {
+        let mut rows = build(self.plan, root)?;
+        while self.next(&mut *rows).await? {
             let row = self.sides(equalities, 1).await?;
             let size = size_of_row(&row);
             if (if has_null(&row) { &mut members.with_nulls } else { &mut members.complete }).insert(row) {

@@ -1,59 +1,64 @@
 //! `FOR UPDATE`.
 
-use std::collections::VecDeque;
+use sql_ir::Var;
+use sql_types::{Result, Value};
 
-use sql_ir::{Operator, Var};
-use sql_types::{Reservation, Result, Value};
+use super::batch_size::BatchSize;
+use super::{Executor, Loading, Next, Node, RowBuffer};
+use crate::context::Context;
 
-use super::{Batch, Cursor};
-use crate::context::{Context, Row, size_of_row};
-
-struct Claiming {
-    /// `None` once the input has ended.
-    input: Option<Cursor>,
-    claimed: VecDeque<Row>,
-    memory: Reservation,
+pub(super) struct Claim<'p> {
+    input: Node<'p>,
+    keys: &'p [Var],
+    columns: &'p [Var],
+    claimed: Option<RowBuffer>,
+    has_input_ended: bool,
 }
 
-pub(super) async fn claim(
-    input: &Operator,
-    keys: &[Var],
-    columns: &[Var],
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    let state = cursor.state_or(|| Claiming {
-        input: Some(Cursor::default()),
-        claimed: VecDeque::new(),
-        memory: cx.budget.reserve(),
-    })?;
-    if state.claimed.is_empty() {
-        state.memory.clear();
-        let (mut wanted, mut bytes) = (Vec::new(), 0);
-        while state.claimed.len() < Batch::FIRST_ROWS
-            && bytes < Batch::MAX_BYTES
-            && let Some(rows) = &mut state.input
-        {
-            if !cx.next(input, rows).await? {
-                state.input = None;
+impl<'p> Claim<'p> {
+    pub fn new(input: Node<'p>, keys: &'p [Var], columns: &'p [Var]) -> Self {
+        Self { input, keys, columns, claimed: None, has_input_ended: false }
+    }
+
+    async fn claim_batch(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        let (mut rows, mut wanted) = (RowBuffer::new(cx.budget), Vec::new());
+        while rows.len() < BatchSize::FIRST_ROWS && rows.bytes() < BatchSize::MAX_BYTES {
+            if !cx.next(&mut *self.input).await? {
+                self.has_input_ended = true;
                 break;
             }
-            for key in keys {
+            for key in self.keys {
                 if let Value::Bytea(key) = cx.get(*key) {
                     wanted.push(key.clone());
                 }
             }
-            let row = cx.save(columns);
-            let size = size_of_row(&row);
-            state.memory.grow(size)?;
-            bytes += size;
-            state.claimed.push_back(row);
+            rows.push(cx.save(self.columns).into())?;
         }
         wanted.sort();
         wanted.dedup();
         if !wanted.is_empty() {
             cx.transaction.claim(wanted).await?;
         }
+        self.claimed = Some(rows);
+        Ok(())
     }
-    Ok(state.claimed.pop_front().map(|row| cx.restore(columns, row)).is_some())
+}
+
+impl Executor for Claim<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(row) = self.claimed.as_mut().and_then(RowBuffer::pop) else {
+            return Ok(if self.has_input_ended { Next::Done } else { Next::EndOfBatch });
+        };
+        cx.restore(self.columns, row);
+        Ok(Next::Row)
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(self.claim_batch(cx))
+    }
+
+    fn rewind(&mut self) {
+        (self.claimed, self.has_input_ended) = (None, false);
+        self.input.rewind();
+    }
 }

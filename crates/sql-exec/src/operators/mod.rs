@@ -1,137 +1,108 @@
-//! Runs the operators of a plan.
+//! The tree of executors that runs the operators of a plan.
 //!
-//! An operator relies on the registers still holding its last row when it is asked for the next. So one that holds rows
-//! back must restore the last row that it read before it reads on.
+//! Rows travel in batches. [`Executor::next_batch`] does all that may wait, such as reading a page from the store. The
+//! rows of that batch then pass through the tree in a synchronous loop, without a future or a copy for each row: an
+//! executor computes a row only when [`Executor::next_row`] asks for it, and leaves the row in the registers. So a row
+//! that nobody fetches reads nothing, calls no function, and cannot fail.
+//!
+//! An executor relies on the registers still holding its last row when it is asked for the next. So an executor that
+//! holds rows back must restore the last row that it read before it reads on.
+
+/// Moves an input to its next row, and evaluates to whether there is one. If the input pauses, the caller does too, and
+/// so it must be able to resume at this point.
+macro_rules! pull {
+    ($input:expr, $cx:expr) => {
+        match $cx.next_row(&mut *$input)? {
+            Next::Row => true,
+            Next::Done => false,
+            pause => return Ok(pause),
+        }
+    };
+}
 
 mod aggregate;
-mod basic;
-mod cache;
+mod batch_size;
+mod buffer;
+mod build;
 mod claim;
-mod join;
+mod evaluating;
+mod filter;
+mod full_join;
+mod limit;
+mod lookup;
+mod materialize;
+mod nested_loop;
+mod project;
 mod ranges;
 mod recursion;
 mod scan;
 mod set;
 mod sort;
 mod source;
-
-use std::any::Any;
+mod window;
 
 use futures_util::future::BoxFuture;
-use sql_ir::Operator;
-use sql_types::{Error, Result};
+use sql_types::Result;
 
-pub(crate) use self::cache::CacheSlot;
+pub(crate) use self::buffer::RowBuffer;
+pub(crate) use self::build::build;
+pub(crate) use self::materialize::CacheSlot;
 use crate::context::Context;
 
-/// How far an operator has come. The default is its start.
-///
-/// It is apart from the operator, so that a suspended statement borrows nothing from its plan.
-#[derive(Default)]
-pub(crate) struct Cursor(Option<Box<dyn Any + Send + Sync>>);
-
-impl Cursor {
-    fn is_new(&self) -> bool {
-        self.0.is_none()
-    }
-
-    fn start(&mut self, state: impl Any + Send + Sync) {
-        self.0 = Some(Box::new(state));
-    }
-
-    fn state<T: Any>(&mut self) -> Result<&mut T> {
-        let state = self.0.as_mut().and_then(|state| state.downcast_mut());
-        state.ok_or_else(|| Error::internal("a cursor belongs to another operator"))
-    }
-
-    fn state_or<T: Any + Send + Sync>(&mut self, initial: impl FnOnce() -> T) -> Result<&mut T> {
-        if self.is_new() {
-            self.start(initial());
-        }
-        self.state()
-    }
+/// What has come of asking an executor for a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    /// The row is in the registers.
+    Row,
+    /// There are no more rows.
+    Done,
+    /// There may be more rows after [`Executor::next_batch`].
+    EndOfBatch,
+    /// There may be more rows after other tasks have had a turn.
+    EndOfTurn,
 }
 
-type Next<'a> = BoxFuture<'a, Result<bool>>;
+/// An operator of a plan, with the state of its run.
+pub(crate) trait Executor: Send + Sync {
+    /// Sets the variables of the operator to its next row, without waiting. Only [`Context::next_row`] calls this.
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next>;
+
+    /// Gets the next batch, which may be empty. It is only called after [`Next::EndOfBatch`].
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a>;
+
+    /// Releases all memory, and makes the next row the first row of a new run.
+    fn rewind(&mut self);
+}
+
+/// An executor with its inputs, for a plan that lives for `'p`.
+pub(crate) type Node<'p> = Box<dyn Executor + 'p>;
+
+pub(crate) type Loading<'a> = BoxFuture<'a, Result<()>>;
 
 impl Context<'_> {
-    /// Sets the variables of an operator to its next row, and returns whether there is one. Once there is none, the
-    /// cursor must not be used again.
-    pub fn next<'a>(&'a mut self, operator: &'a Operator, cursor: &'a mut Cursor) -> Next<'a> {
-        if self.step() {
-            return Box::pin(async move {
-                self.environment.yield_now().await;
-                self.next(operator, cursor).await
-            });
-        }
-        let cx = self;
-        // The closure keeps the many large futures out of this frame.
-        macro_rules! run {
-            ($function:path $(, $argument:expr)*) => {
-                boxed(move || $function($($argument,)* cursor, cx))
-            };
-        }
-        match operator {
-            Operator::Scan(scan) if scan.is_point() => run!(scan::point, scan),
-            Operator::Scan(scan) => run!(scan::spans, scan),
-            Operator::System { table, columns, id } => run!(source::system, table, columns, id),
-            Operator::Values { rows, columns } => run!(source::values, rows, columns),
-            Operator::Functions { calls, ordinality } => run!(source::functions, calls, *ordinality),
-            Operator::Cte(id) => run!(source::cte, *id),
-            Operator::Write { write, counts, returns } => run!(source::written, write, *counts, *returns),
-            Operator::Filter { input, condition } => run!(basic::filter, input, condition),
-            Operator::OneTimeFilter { input, condition } => run!(basic::gate, input, condition),
-            Operator::Project { input, columns } => run!(basic::compute, input, columns),
-            Operator::Limit { input, limit, offset, total } => {
-                run!(basic::limit, input, limit, offset, *total)
+    /// Moves an executor to its next row, and returns whether there is one. After its last row, it is rewound.
+    pub async fn next(&mut self, executor: &mut dyn Executor) -> Result<bool> {
+        loop {
+            match self.next_row(executor)? {
+                Next::Row => return Ok(true),
+                Next::Done => return Ok(false),
+                Next::EndOfBatch => executor.next_batch(self).await?,
+                Next::EndOfTurn => self.end_turn().await,
             }
-            Operator::Materialize(cache) => run!(cache::cache, cache),
-            Operator::Join { left, right, outer } => run!(join::nested_loop, left, right, outer),
-            Operator::Lookup(lookup) => run!(join::lookup, lookup),
-            Operator::FullJoin(join) => run!(join::full, join),
-            Operator::Group(group) => run!(aggregate::group, group),
-            Operator::Window { input, ranking, partition, order, result } => {
-                run!(sort::window, input, *ranking, partition, order, *result)
-            }
-            Operator::Sort { input, keys, limit, presorted, columns } => {
-                run!(sort::sort, input, keys, *limit, *presorted, columns)
-            }
-            Operator::Distinct { input, keys } => run!(set::distinct, input, keys),
-            Operator::Append(inputs) => run!(set::append, inputs),
-            Operator::SetOp { intersect, all, inputs, columns } => {
-                run!(set::matches, *intersect, *all, inputs, columns)
-            }
-            Operator::Recursion { all, inputs, columns, previous } => {
-                run!(recursion::recursion, *all, inputs, columns, previous)
-            }
-            Operator::Claim { input, keys, columns } => run!(claim::claim, input, keys, columns),
         }
     }
-}
 
-fn boxed<'a, F: Future<Output = Result<bool>> + Send + 'a>(start: impl FnOnce() -> F) -> Next<'a> {
-    Box::pin(start())
-}
-
-/// Chooses how many rows to read at once. It starts low, because the reader may stop early, and then grows.
-struct Batch {
-    rows: usize,
-}
-
-impl Batch {
-    const FIRST_ROWS: usize = 128;
-    const MAX_ROWS: usize = 1024;
-    const MAX_BYTES: usize = 1 << 20;
-    /// The size at which a batch is cut off, because its rows are wider than those before.
-    const CUT_BYTES: usize = 2 * Self::MAX_BYTES;
-
-    fn new(expected: Option<usize>) -> Self {
-        Self { rows: expected.unwrap_or(Self::FIRST_ROWS).clamp(1, Self::MAX_ROWS) }
-    }
-
-    /// Takes note of the size of the last batch.
-    fn grow(&mut self, rows: usize, bytes: usize) {
-        let fitting = Self::MAX_BYTES / bytes.checked_div(rows).unwrap_or(0).max(1);
-        self.rows = (self.rows * 4).min(fitting).clamp(1, Self::MAX_ROWS);
+    /// Like [`Context::next`], but pauses instead of waiting.
+    fn next_row(&mut self, executor: &mut dyn Executor) -> Result<Next> {
+        if self.is_turn_over() {
+            return Ok(Next::EndOfTurn);
+        }
+        // Steps count on the way up, so that a new turn always reaches the leaves, however deep the tree is.
+        let next = executor.next_row(self)?;
+        self.count_step();
+        if next == Next::Done {
+            executor.rewind();
+        }
+        Ok(next)
     }
 }

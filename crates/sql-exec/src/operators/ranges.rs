@@ -11,7 +11,7 @@ use sql_types::datetime::{DAY, Timestamp};
 use sql_types::key::{self, Direction};
 use sql_types::{Reservation, Result, Scalar, Type, Value};
 
-use super::Cursor;
+use super::build;
 use crate::context::Context;
 
 /// Lists of values for several columns multiply. Beyond this many combinations, the later columns are only filtered.
@@ -168,8 +168,8 @@ impl<'m> Column<'m> {
                     }
                 }
                 Constraint::Rows(id, each) => {
-                    let (root, mut cursor) = (&cx.subplan(*id)?.root, Cursor::default());
-                    while cx.next(root, &mut cursor).await? {
+                    let mut rows = build(cx.plan, &cx.subplan(*id)?.root)?;
+                    while cx.next(&mut *rows).await? {
                         self.add(each, &mut all, cx).await?;
                     }
                 }

@@ -1,50 +1,70 @@
 //! `WITH RECURSIVE`, breadth first.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
-use sql_ir::{Operator, Var};
+use sql_ir::Var;
 use sql_types::{Reservation, Result};
 
-use super::Cursor;
+use super::{Executor, Loading, Next, Node, RowBuffer};
 use crate::context::{Context, Row, size_of_row};
 
-struct Recursing {
-    input: Cursor,
+pub(super) struct Recursion<'p> {
+    first: Node<'p>,
+    step: Node<'p>,
+    all: bool,
+    columns: &'p [Var],
+    previous: &'p [Var],
     /// Whether the first input has ended.
     is_stepping: bool,
-    /// The rows for which the second input is yet to run.
-    queue: VecDeque<Row>,
-    seen: BTreeSet<Row>,
-    memory: Reservation,
+    found: Option<Found>,
 }
 
-pub(super) async fn recursion(
-    all: bool,
-    [first, step]: &[Operator; 2],
-    columns: &[Var],
-    previous: &[Var],
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    let state = cursor.state_or(|| Recursing {
-        input: Cursor::default(),
-        is_stepping: false,
-        queue: VecDeque::new(),
-        seen: BTreeSet::new(),
-        memory: cx.budget.reserve(),
-    })?;
-    loop {
-        while cx.next(if state.is_stepping { step } else { first }, &mut state.input).await? {
-            let row = cx.save(columns);
-            if all || state.seen.insert(row.clone()) {
-                state.memory.grow(size_of_row(&row) * if all { 1 } else { 2 })?;
-                state.queue.push_back(row);
-                return Ok(true);
+struct Found {
+    /// The rows for which the step is yet to run.
+    queue: RowBuffer,
+    seen: BTreeSet<Row>,
+    seen_memory: Reservation,
+}
+
+impl<'p> Recursion<'p> {
+    pub fn new(first: Node<'p>, step: Node<'p>, all: bool, columns: &'p [Var], previous: &'p [Var]) -> Self {
+        Self { first, step, all, columns, previous, is_stepping: false, found: None }
+    }
+}
+
+impl Executor for Recursion<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let found = self.found.get_or_insert_with(|| Found {
+            queue: RowBuffer::new(cx.budget),
+            seen: BTreeSet::new(),
+            seen_memory: cx.budget.reserve(),
+        });
+        loop {
+            let input = if self.is_stepping { &mut self.step } else { &mut self.first };
+            while pull!(*input, cx) {
+                let row = cx.save(self.columns);
+                if !self.all {
+                    if !found.seen.insert(row.clone()) {
+                        continue;
+                    }
+                    found.seen_memory.grow(size_of_row(&row))?;
+                }
+                found.queue.push(row.into())?;
+                return Ok(Next::Row);
             }
+            let Some(row) = found.queue.pop() else { return Ok(Next::Done) };
+            cx.restore(self.previous, row);
+            self.is_stepping = true;
         }
-        let Some(row) = state.queue.pop_front() else { return Ok(false) };
-        state.memory.shrink(size_of_row(&row));
-        cx.restore(previous, row);
-        (state.input, state.is_stepping) = (Cursor::default(), true);
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        if self.is_stepping { self.step.next_batch(cx) } else { self.first.next_batch(cx) }
+    }
+
+    fn rewind(&mut self) {
+        (self.is_stepping, self.found) = (false, None);
+        self.first.rewind();
+        self.step.rewind();
     }
 }

@@ -8,8 +8,9 @@ use sql_ir::Scan;
 use sql_txn::Span;
 use sql_types::{Error, Reservation, Result, Value, key};
 
+use super::batch_size::BatchSize;
 use super::ranges::{Target, targets};
-use super::{Batch, Cursor};
+use super::{Executor, Loading, Next};
 use crate::context::Context;
 
 /// The key of a row, and its value.
@@ -46,19 +47,42 @@ pub(super) fn decode(scan: &Scan, (key, row): &Stored, cx: &mut Context<'_>) -> 
     })
 }
 
-pub(super) async fn point(scan: &Scan, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
-    if !cursor.is_new() {
-        return Ok(false);
+/// Reads [a single key](Scan::is_point).
+pub(super) struct PointScan<'p> {
+    scan: &'p Scan,
+    /// What the next call of `next_row` returns.
+    next: Next,
+}
+
+impl<'p> PointScan<'p> {
+    pub fn new(scan: &'p Scan) -> Self {
+        Self { scan, next: Next::EndOfBatch }
     }
-    cursor.start(());
-    let Some(key) = point_key(scan, cx).await? else { return Ok(false) };
-    let Some(value) = cx.transaction.get(key.clone(), cx.scan_mark()).await? else { return Ok(false) };
-    let mut stored = [(key, value)];
-    if scan.secondary.is_some() {
-        Box::pin(follow(scan, stored.iter_mut().collect(), cx)).await?;
+
+    async fn read(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        let Some(key) = point_key(self.scan, cx).await? else { return Ok(()) };
+        let Some(value) = cx.transaction.get(key.clone(), cx.scan_mark()).await? else { return Ok(()) };
+        let mut stored = [(key, value)];
+        if self.scan.secondary.is_some() {
+            Box::pin(follow(self.scan, stored.iter_mut().collect(), cx)).await?;
+        }
+        self.next = Next::Row;
+        decode(self.scan, &stored[0], cx)
     }
-    decode(scan, &stored[0], cx)?;
-    Ok(true)
+}
+
+impl Executor for PointScan<'_> {
+    fn next_row(&mut self, _: &mut Context<'_>) -> Result<Next> {
+        Ok(std::mem::replace(&mut self.next, Next::Done))
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(self.read(cx))
+    }
+
+    fn rewind(&mut self) {
+        self.next = Next::EndOfBatch;
+    }
 }
 
 /// Returns the row for each of the first of these keys of the index of a scan. It stops early if the rows are wide.
@@ -70,7 +94,7 @@ pub(super) async fn read_keys(
     if keys.is_empty() {
         return Ok(Vec::new());
     }
-    let values = cx.transaction.get_first(keys, cx.scan_mark(), Batch::CUT_BYTES).await?;
+    let values = cx.transaction.get_first(keys, cx.scan_mark(), BatchSize::CUT_BYTES).await?;
     let mut found: Vec<_> = keys.iter().zip(values).map(|(key, value)| Some((key.clone(), value?))).collect();
     let followed = follow(scan, found.iter_mut().flatten().collect(), cx).await?;
     let end = (0..found.len()).filter(|position| found[*position].is_some()).nth(followed);
@@ -90,7 +114,7 @@ async fn follow(scan: &Scan, entries: Vec<&mut Stored>, cx: &mut Context<'_>) ->
     }
     let rows = match scan.columns.is_empty() {
         true => vec![Some(Bytes::new()); keys.len()],
-        false => cx.transaction.get_first(&keys, cx.scan_mark(), Batch::CUT_BYTES).await?,
+        false => cx.transaction.get_first(&keys, cx.scan_mark(), BatchSize::CUT_BYTES).await?,
     };
     let followed = rows.len();
     for ((entry, key), row) in entries.into_iter().zip(keys).zip(rows) {
@@ -105,24 +129,43 @@ struct Scanning {
     _targets_memory: Reservation,
     page: std::vec::IntoIter<Stored>,
     page_memory: Reservation,
-    batch: Batch,
+    batch_size: BatchSize,
 }
 
-pub(super) async fn spans(scan: &Scan, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
-    // The futures that wait are boxed, so that the one for each row stays small.
-    if cursor.is_new() {
-        cursor.start(Box::pin(Scanning::new(scan, cx)).await?);
+/// Reads keys and spans. Each page is a batch.
+pub(super) struct SpanScan<'p> {
+    scan: &'p Scan,
+    state: Option<Scanning>,
+}
+
+impl<'p> SpanScan<'p> {
+    pub fn new(scan: &'p Scan) -> Self {
+        Self { scan, state: None }
     }
-    let state: &mut Scanning = cursor.state()?;
-    loop {
-        if let Some(stored) = state.page.next() {
-            decode(scan, &stored, cx)?;
-            return Ok(true);
+}
+
+impl Executor for SpanScan<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(state) = &mut self.state else { return Ok(Next::EndOfBatch) };
+        match state.page.next() {
+            Some(stored) => decode(self.scan, &stored, cx).map(|()| Next::Row),
+            None if state.targets.is_empty() => Ok(Next::Done),
+            None => Ok(Next::EndOfBatch),
         }
-        if state.targets.is_empty() {
-            return Ok(false);
-        }
-        Box::pin(state.read_page(scan, cx)).await?;
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(async move {
+            let state = match &mut self.state {
+                Some(state) => state,
+                None => self.state.insert(Scanning::new(self.scan, cx).await?),
+            };
+            if state.targets.is_empty() { Ok(()) } else { state.read_page(self.scan, cx).await }
+        })
+    }
+
+    fn rewind(&mut self) {
+        self.state = None;
     }
 }
 
@@ -141,7 +184,7 @@ impl Scanning {
             _targets_memory: memory,
             page: Default::default(),
             page_memory: cx.budget.reserve(),
-            batch: Batch::new(cx.limit(scan.expected)),
+            batch_size: BatchSize::new(cx.limit(scan.expected)),
         })
     }
 
@@ -150,7 +193,7 @@ impl Scanning {
         let rows = match self.targets.front() {
             Some(Target::Span(span)) => self.read_span(span.clone(), scan, cx).await?,
             _ => {
-                let keys = self.targets.iter().take(self.batch.rows).map_while(|target| match target {
+                let keys = self.targets.iter().take(self.batch_size.rows).map_while(|target| match target {
                     Target::Key(key) => Some(key.clone()),
                     Target::Span(_) => None,
                 });
@@ -163,7 +206,7 @@ impl Scanning {
         let bytes = rows.iter().map(|(key, row)| size_of::<Stored>() + key.len() + row.len()).sum();
         self.page_memory.clear();
         self.page_memory.grow(bytes)?;
-        self.batch.grow(rows.len(), bytes);
+        self.batch_size.grow(rows.len(), bytes);
         self.page = rows.into_iter();
         Ok(())
     }
@@ -171,7 +214,7 @@ impl Scanning {
     /// Reads the start of the first target, and replaces that by what remains of it.
     async fn read_span(&mut self, span: Span, scan: &Scan, cx: &mut Context<'_>) -> Result<Vec<Stored>> {
         let mut page =
-            cx.transaction.scan(span.clone(), scan.reverse, self.batch.rows, cx.scan_mark()).await?;
+            cx.transaction.scan(span.clone(), scan.reverse, self.batch_size.rows, cx.scan_mark()).await?;
         let followed = follow(scan, page.rows.iter_mut().collect(), cx).await?;
         let rest = page.rows.get(followed).map(|(next, _)| span.resume_at(next, scan.reverse)).or(page.rest);
         page.rows.truncate(followed);

@@ -1,12 +1,12 @@
-//! Sorts and ranks.
+//! Sorts rows.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, btree_map};
 
-use sql_ir::{Expr, Operator, Ranking, SortKey, Var};
+use sql_ir::{Operator, SortKey, Var};
 use sql_types::{Reservation, Result, Value};
 
-use super::Cursor;
+use super::{Executor, Loading, Next, build};
 use crate::context::{Context, Row, size_of_row};
 
 /// A value that compares as its sort key says.
@@ -19,7 +19,8 @@ pub(super) enum Ordered {
 }
 
 /// Rows in the order of their keys, and then of a number. A tree sorts as the rows come, with no long pause at the end.
-pub(super) type Sorted = BTreeMap<(Vec<Ordered>, u64), Row>;
+pub(super) type Sorted = BTreeMap<Position, Row>;
+type Position = (Vec<Ordered>, u64);
 
 pub(super) async fn sort_key(keys: &[SortKey], cx: &mut Context<'_>) -> Result<Vec<Ordered>> {
     let mut parts = Vec::with_capacity(keys.len());
@@ -43,28 +44,35 @@ pub(super) fn size_of_entry(key: &[Ordered], row: &[Value]) -> usize {
     64 + key.iter().map(size).sum::<usize>() + size_of_row(row)
 }
 
-struct Returning {
-    rows: btree_map::IntoValues<(Vec<Ordered>, u64), Row>,
-    _memory: Reservation,
-}
-
-pub(super) async fn sort(
-    input: &Operator,
-    keys: &[SortKey],
+pub(super) struct Sort<'p> {
+    input: &'p Operator,
+    keys: &'p [SortKey],
     limit: Option<Var>,
     presorted: bool,
-    columns: &[Var],
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    if cursor.is_new() {
-        let limit = cx.limit(limit).unwrap_or(usize::MAX);
+    columns: &'p [Var],
+    /// The rows that have yet to be returned, once the input has been read.
+    sorted: Option<(btree_map::IntoIter<Position, Row>, Reservation)>,
+}
+
+impl<'p> Sort<'p> {
+    pub fn new(
+        input: &'p Operator,
+        keys: &'p [SortKey],
+        limit: Option<Var>,
+        presorted: bool,
+        columns: &'p [Var],
+    ) -> Self {
+        Self { input, keys, limit, presorted, columns, sorted: None }
+    }
+
+    async fn sort(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        let limit = cx.limit(self.limit).unwrap_or(usize::MAX);
         let (mut sorted, mut memory) = (Sorted::new(), cx.budget.reserve());
-        let (mut rows, mut number) = (Cursor::default(), 0);
-        while cx.next(input, &mut rows).await? {
-            let key = sort_key(keys, cx).await?;
+        let (mut input, mut number) = (build(cx.plan, self.input)?, 0);
+        while cx.next(&mut *input).await? {
+            let key = sort_key(self.keys, cx).await?;
             if sorted.len() >= limit {
-                if presorted
+                if self.presorted
                     && sorted.last_key_value().is_none_or(|((last, _), _)| key.first() > last.first())
                 {
                     break;
@@ -73,54 +81,30 @@ pub(super) async fn sort(
                 let ((key, _), row) = last.remove_entry();
                 memory.shrink(size_of_entry(&key, &row));
             }
-            let row = cx.save(columns);
+            let row = cx.save(self.columns);
             memory.grow(size_of_entry(&key, &row))?;
             sorted.insert((key, number), row);
             number += 1;
         }
-        cursor.start(Returning { rows: sorted.into_values(), _memory: memory });
+        self.sorted = Some((sorted.into_iter(), memory));
+        Ok(())
     }
-    Ok(cursor.state::<Returning>()?.rows.next().map(|row| cx.restore(columns, row)).is_some())
 }
 
-#[derive(Default)]
-struct Ranked {
-    input: Cursor,
-    /// The keys of the last row, if there was one.
-    partition: Option<Row>,
-    order: Option<Row>,
-    row_number: i64,
-    rank: i64,
-    dense_rank: i64,
-}
+impl Executor for Sort<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some((rows, memory)) = &mut self.sorted else { return Ok(Next::EndOfBatch) };
+        let Some(((key, _), row)) = rows.next() else { return Ok(Next::Done) };
+        memory.shrink(size_of_entry(&key, &row));
+        cx.restore(self.columns, row);
+        Ok(Next::Row)
+    }
 
-pub(super) async fn window(
-    input: &Operator,
-    ranking: Ranking,
-    partition: &[Expr],
-    order: &[Expr],
-    result: Var,
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    let state = cursor.state_or(Ranked::default)?;
-    if !cx.next(input, &mut state.input).await? {
-        return Ok(false);
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(self.sort(cx))
     }
-    let partition = Some(cx.eval_all(partition).await?);
-    if state.partition != partition {
-        *state = Ranked { input: std::mem::take(&mut state.input), partition, ..Ranked::default() };
+
+    fn rewind(&mut self) {
+        self.sorted = None;
     }
-    state.row_number += 1;
-    let order = Some(cx.eval_all(order).await?);
-    if state.order != order {
-        (state.order, state.rank, state.dense_rank) = (order, state.row_number, state.dense_rank + 1);
-    }
-    let rank = match ranking {
-        Ranking::RowNumber => state.row_number,
-        Ranking::Rank => state.rank,
-        Ranking::DenseRank => state.dense_rank,
-    };
-    cx.set(result, Value::Int(rank));
-    Ok(true)
 }

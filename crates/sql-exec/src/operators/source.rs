@@ -1,126 +1,182 @@
-//! The rows that do not come from a scan.
+//! The rows that do not come from a scan of a table.
 
 use sql_functions::{Body, Rows};
-use sql_ir::{CteId, Expr, Operator, Var, Write};
+use sql_ir::{Expr, Operator, Var, Write};
 use sql_system::SystemTable;
-use sql_types::{Error, Reservation, Result, Value};
+use sql_types::{Result, Value};
 
-use super::Cursor;
-use crate::context::{Context, size_of_row};
+use super::evaluating::Evaluating;
+use super::{Executor, Loading, Next, RowBuffer};
+use crate::context::Context;
 use crate::write;
 
-/// Rows that have all been computed.
-struct Computed {
-    rows: std::vec::IntoIter<Vec<Value>>,
-    _memory: Reservation,
+pub(super) struct SystemScan<'p> {
+    table: &'p SystemTable,
+    columns: &'p [Var],
+    id: Option<&'p Expr>,
+    rows: Option<RowBuffer>,
 }
 
-fn next_computed(columns: &[Var], cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
-    Ok(cursor.state::<Computed>()?.rows.next().map(|row| cx.restore(columns, row)).is_some())
-}
-
-pub(super) async fn system(
-    table: &SystemTable,
-    columns: &[Var],
-    id: &Option<Expr>,
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    if cursor.is_new() {
-        let rows = match id {
-            Some(id) => match cx.eval(id).await?.as_int().map(u32::try_from) {
-                Ok(Ok(id)) => table.rows_for(cx.environment, id)?,
-                _ => return Ok(false),
-            },
-            None => table.rows(cx.environment)?,
-        };
-        let mut memory = cx.budget.reserve();
-        memory.grow(rows.iter().map(|row| size_of_row(row)).sum())?;
-        cursor.start(Computed { rows: rows.into_iter(), _memory: memory });
+impl<'p> SystemScan<'p> {
+    pub fn new(table: &'p SystemTable, columns: &'p [Var], id: Option<&'p Expr>) -> Self {
+        Self { table, columns, id, rows: None }
     }
-    next_computed(columns, cursor, cx)
+
+    async fn compute(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        let rows = match self.id {
+            Some(id) => match cx.eval(id).await?.as_int().map(u32::try_from) {
+                Ok(Ok(id)) => self.table.rows_for(cx.environment, id)?,
+                _ => Vec::new(),
+            },
+            None => self.table.rows(cx.environment)?,
+        };
+        let buffer = self.rows.insert(RowBuffer::new(cx.budget));
+        rows.into_iter().try_for_each(|row| buffer.push(row))
+    }
 }
 
-pub(super) async fn written(
-    write: &Write<Operator>,
+impl Executor for SystemScan<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(rows) = &mut self.rows else { return Ok(Next::EndOfBatch) };
+        let Some(row) = rows.pop() else { return Ok(Next::Done) };
+        cx.restore(self.columns, row);
+        Ok(Next::Row)
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(self.compute(cx))
+    }
+
+    fn rewind(&mut self) {
+        self.rows = None;
+    }
+}
+
+/// Runs a write to its end, and then returns the rows that it has changed.
+pub(super) struct Writing<'p> {
+    write: &'p Write<Operator>,
     counts: bool,
     returns: bool,
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    if cursor.is_new() {
-        let write::Written { count, rows, memory } = Box::pin(write::run(write, returns, cx)).await?;
-        if counts {
-            cx.shared.changed = count;
+    rows: Option<RowBuffer>,
+}
+
+impl<'p> Writing<'p> {
+    pub fn new(write: &'p Write<Operator>, counts: bool, returns: bool) -> Self {
+        Self { write, counts, returns, rows: None }
+    }
+}
+
+impl Executor for Writing<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(rows) = &mut self.rows else { return Ok(Next::EndOfBatch) };
+        let Some(mut row) = rows.pop() else { return Ok(Next::Done) };
+        cx.restore(&self.write.kept, row.split_off(row.len() - self.write.kept.len()));
+        cx.restore(&self.write.result, row);
+        Ok(Next::Row)
+    }
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(async move {
+            let write::Written { count, rows } = write::run(self.write, self.returns, cx).await?;
+            if self.counts {
+                cx.shared.changed = count;
+            }
+            self.rows = Some(rows);
+            Ok(())
+        })
+    }
+
+    fn rewind(&mut self) {
+        self.rows = None;
+    }
+}
+
+pub(super) struct Values<'p> {
+    rows: &'p [Vec<Expr>],
+    columns: &'p [Var],
+    position: usize,
+}
+
+impl<'p> Values<'p> {
+    pub fn new(rows: &'p [Vec<Expr>], columns: &'p [Var]) -> Self {
+        Self { rows, columns, position: 0 }
+    }
+}
+
+impl Evaluating for Values<'_> {
+    async fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(row) = self.rows.get(self.position) else { return Ok(Next::Done) };
+        if self.position == 0 && self.rows.len() > 1 {
+            cx.transaction.expect_rows(self.rows.len());
         }
-        cursor.start(Computed { rows: rows.into_iter(), _memory: memory });
+        self.position += 1;
+        for (var, expr) in self.columns.iter().zip(row) {
+            let value = cx.eval(expr).await?;
+            cx.set(*var, value);
+        }
+        Ok(Next::Row)
     }
-    let Some(mut row) = cursor.state::<Computed>()?.rows.next() else { return Ok(false) };
-    cx.restore(&write.kept, row.split_off(row.len() - write.kept.len()));
-    cx.restore(&write.result, row);
-    Ok(true)
+
+    /// All rows are in the first batch.
+    fn next_batch<'a>(&'a mut self, _: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn rewind(&mut self) {
+        self.position = 0;
+    }
 }
 
-pub(super) async fn cte(id: CteId, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<bool> {
-    let cte = cx.plan.ctes.get(id.0).and_then(Option::as_ref);
-    let cte = cte.ok_or_else(|| Error::internal("a WITH query has no plan"))?;
-    cx.next(&cte.root, cursor).await
-}
-
-pub(super) async fn values(
-    rows: &[Vec<Expr>],
-    columns: &[Var],
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    let position = cursor.state_or(|| 0_usize)?;
-    let Some(row) = rows.get(*position) else { return Ok(false) };
-    if *position == 0 && rows.len() > 1 {
-        cx.transaction.expect_rows(rows.len());
-    }
-    *position += 1;
-    for (var, expr) in columns.iter().zip(row) {
-        let value = cx.eval(expr).await?;
-        cx.set(*var, value);
-    }
-    Ok(true)
-}
-
-struct Calling {
-    results: Vec<std::iter::Fuse<Rows>>,
+pub(super) struct Functions<'p> {
+    calls: &'p [(Expr, Vec<Var>)],
+    ordinality: Option<Var>,
+    /// The remaining results of each call, once the functions have been called.
+    results: Option<Vec<std::iter::Fuse<Rows>>>,
     ordinal: i64,
 }
 
-pub(super) async fn functions(
-    calls: &[(Expr, Vec<Var>)],
-    ordinality: Option<Var>,
-    cursor: &mut Cursor,
-    cx: &mut Context<'_>,
-) -> Result<bool> {
-    if cursor.is_new() {
-        let mut results = Vec::new();
-        for (call, _) in calls {
-            results.push(results_of(call, cx).await?.fuse());
-        }
-        cursor.start(Calling { results, ordinal: 0 });
+impl<'p> Functions<'p> {
+    pub fn new(calls: &'p [(Expr, Vec<Var>)], ordinality: Option<Var>) -> Self {
+        Self { calls, ordinality, results: None, ordinal: 0 }
     }
-    let state: &mut Calling = cursor.state()?;
-    let mut has_row = false;
-    for ((call, vars), results) in calls.iter().zip(&mut state.results) {
-        let value = results.next().transpose()?;
-        has_row |= value.is_some();
-        let is_split = vars.len() > 1 || matches!(call, Expr::Call(call) if call.function.columns.len() == 1);
-        match value {
-            Some(Value::Record(fields)) if is_split => {
-                cx.restore(vars, fields.iter().map(|field| field.value.clone()))
+}
+
+impl Executor for Functions<'_> {
+    fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
+        let Some(results) = &mut self.results else { return Ok(Next::EndOfBatch) };
+        let mut has_row = false;
+        for ((call, vars), results) in self.calls.iter().zip(results) {
+            let value = results.next().transpose()?;
+            has_row |= value.is_some();
+            let is_split =
+                vars.len() > 1 || matches!(call, Expr::Call(call) if call.function.columns.len() == 1);
+            match value {
+                Some(Value::Record(fields)) if is_split => {
+                    cx.restore(vars, fields.iter().map(|field| field.value.clone()))
+                }
+                Some(value) if vars.len() == 1 => cx.set(vars[0], value),
+                _ => cx.clear(vars),
             }
-            Some(value) if vars.len() == 1 => cx.set(vars[0], value),
-            _ => cx.clear(vars),
         }
+        self.ordinal += 1;
+        cx.restore(self.ordinality.as_slice(), [Value::Int(self.ordinal)]);
+        Ok(if has_row { Next::Row } else { Next::Done })
     }
-    state.ordinal += 1;
-    cx.restore(ordinality.as_slice(), [Value::Int(state.ordinal)]);
-    Ok(has_row)
+
+    fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
+        Box::pin(async move {
+            let mut results = Vec::new();
+            for (call, _) in self.calls {
+                results.push(results_of(call, cx).await?.fuse());
+            }
+            self.results = Some(results);
+            Ok(())
+        })
+    }
+
+    fn rewind(&mut self) {
+        (self.results, self.ordinal) = (None, 0);
+    }
 }
 
 async fn results_of(expr: &Expr, cx: &mut Context<'_>) -> Result<Rows> {

@@ -17,7 +17,7 @@ use sql_ir::{Expr, Operator, Plan, RowRules, Var, Write, WriteKind};
 use sql_types::{Error, Reservation, Result, Value};
 
 use crate::context::Context;
-use crate::operators::Cursor;
+use crate::operators::{Executor, RowBuffer, build};
 pub(crate) use actions::{Pending, finish};
 use changer::{Change, Changer, Row};
 pub use checks::{check_deferred, set_constraints};
@@ -33,24 +33,22 @@ pub(crate) struct Written {
     /// The number of rows that it changed.
     pub count: u64,
     /// The whole rows, each followed by the values of [`Write::kept`], if they were wanted.
-    pub rows: Vec<Vec<Value>>,
-    /// The memory of `rows`.
-    pub memory: Reservation,
+    pub rows: RowBuffer,
 }
 
 /// Runs a write to its end.
 pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Context<'_>) -> Result<Written> {
-    let mut written = Written { count: 0, rows: Vec::new(), memory: cx.budget.reserve() };
+    let mut written = Written { count: 0, rows: RowBuffer::new(cx.budget) };
     let mut changer = Changer::new(write.table.clone(), cx)?;
     let on_conflict = match &write.kind {
         WriteKind::Insert { on_conflict, .. } => on_conflict.as_ref(),
         WriteKind::Update { .. } | WriteKind::Delete { .. } => None,
     };
-    let mut cursor = Cursor::default();
+    let mut input = build(cx.plan, &write.input)?;
     loop {
         let (mut batch, mut kept, mut memory) = (Vec::new(), Vec::new(), cx.budget.reserve());
         // An error here belongs to a later row than those of the batch, so theirs come first.
-        let has_more = fill(&mut batch, &mut kept, &mut memory, write, &mut cursor, cx).await;
+        let has_more = fill(&mut batch, &mut kept, &mut memory, write, &mut *input, cx).await;
         match on_conflict.filter(|on_conflict| on_conflict.update.is_some()) {
             Some(on_conflict) => upsert::read_ahead(&mut changer, on_conflict, &batch, cx).await?,
             None => changer.read_ahead(&batch, cx).await?,
@@ -70,8 +68,7 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
             written.count += u64::from(row.is_some());
             if let Some(mut row) = row.filter(|_| wants_rows) {
                 row.extend(kept);
-                written.memory.grow(size_of_row(&row))?;
-                written.rows.push(row);
+                written.rows.push(row)?;
             }
         }
         if !has_more? {
@@ -86,17 +83,17 @@ async fn fill(
     kept: &mut Vec<Vec<Value>>,
     memory: &mut Reservation,
     write: &Write<Operator>,
-    cursor: &mut Cursor,
+    input: &mut dyn Executor,
     cx: &mut Context<'_>,
 ) -> Result<bool> {
     let mut bytes = 0;
     while batch.len() < BATCH_ROWS && bytes < BATCH_BYTES {
         match cx.next_parameters()? {
-            Some(true) => *cursor = Cursor::default(),
+            Some(true) => input.rewind(),
             Some(false) => return Ok(false),
             None => {}
         }
-        if !cx.next(&write.input, cursor).await? {
+        if !cx.next(input).await? {
             return Ok(false);
         }
         let change = change_for_input(write, cx).await?;
