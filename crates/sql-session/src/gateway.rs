@@ -17,6 +17,8 @@ use crate::scope::Identity;
 pub struct Gateway {
     pub(crate) database: Database,
     pub(crate) budget: Budget,
+    /// The share of `budget` that cursors may hold between fetches.
+    pub(crate) idle_cursors: Budget,
     pub(crate) cache: Cache,
     pub(crate) connections: usize,
     next_session: AtomicU64,
@@ -33,6 +35,7 @@ impl Gateway {
         let (next_session, sessions, abandoned) = Default::default();
         Arc::new(Self {
             database,
+            idle_cursors: budget.for_idle_cursors(),
             budget,
             cache: Cache::new(cache_bytes),
             connections,

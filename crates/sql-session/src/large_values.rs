@@ -9,26 +9,25 @@ use sql_types::{Budget, Reservation, Result, Value};
 const SLACK_BYTES: usize = 256 << 10;
 
 pub(crate) struct LargeValues {
-    /// Each has its size in bytes.
-    values: Vec<(Value, usize)>,
-    memory: Reservation,
+    values: Vec<(Value, Reservation)>,
     /// How many bytes may be added before the next sweep.
     allowance: usize,
 }
 
 impl LargeValues {
-    pub fn new(budget: &Budget) -> Self {
-        Self { values: Vec::new(), memory: budget.reserve(), allowance: SLACK_BYTES }
+    pub fn new() -> Self {
+        Self { values: Vec::new(), allowance: SLACK_BYTES }
     }
 
     /// Adds a value that has no clones yet, or fails with `53200`.
-    pub fn add(&mut self, value: &Value, bytes: usize) -> Result<()> {
-        if bytes > self.allowance || self.memory.grow(bytes).is_err() {
+    pub fn add(&mut self, value: &Value, bytes: usize, budget: &Budget) -> Result<()> {
+        let mut memory = budget.reserve();
+        if bytes > self.allowance || memory.grow(bytes).is_err() {
             self.sweep();
-            self.memory.grow(bytes)?;
+            memory.grow(bytes)?;
         }
         self.allowance = self.allowance.saturating_sub(bytes);
-        self.values.push((value.clone(), bytes));
+        self.values.push((value.clone(), memory));
         Ok(())
     }
 
@@ -37,12 +36,11 @@ impl LargeValues {
         self.allowance = SLACK_BYTES;
         // Dropping an array frees its elements, which are older.
         for position in (0..self.values.len()).rev() {
-            let (value, bytes) = &mut self.values[position];
+            let (value, memory) = &mut self.values[position];
             if value.is_unique() {
                 *value = Value::Null;
-                self.memory.shrink(*bytes);
             } else {
-                self.allowance += *bytes;
+                self.allowance += memory.bytes();
             }
         }
         self.values.retain(|(value, _)| !value.is_null());
@@ -56,10 +54,10 @@ mod tests {
     #[test]
     fn a_value_counts_for_as_long_as_it_is_used() {
         let budget = Budget::new(8 << 20);
-        let mut values = LargeValues::new(&budget);
+        let mut values = LargeValues::new();
         let mut compute = || {
             let value = Value::text("x");
-            values.add(&value, 1 << 20).map(|()| value)
+            values.add(&value, 1 << 20, &budget).map(|()| value)
         };
         assert!((0..100).all(|_| compute().is_ok()));
         let kept = Vec::from_iter(std::iter::from_fn(|| compute().ok()));

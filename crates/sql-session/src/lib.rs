@@ -7,6 +7,7 @@ mod activity;
 mod cache;
 mod client;
 mod copy;
+mod cursor_memory;
 mod detached;
 mod gateway;
 mod inputs;

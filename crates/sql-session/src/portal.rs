@@ -6,17 +6,27 @@ use sql_exec::Execution;
 use sql_types::{Budget, Oid, Reservation, Result, Type, Value};
 use sql_wire::{Column, Formats};
 
+use crate::cursor_memory::CursorMemory;
+use crate::scope::Identity;
 use crate::statement::Command;
 
 /// Rows in memory.
 pub(crate) struct Rows {
     pub rows: Vec<Vec<Value>>,
     memory: Reservation,
+    /// The memory of the cursor that the rows belong to, which may have [several copies](Portal::copy_if_held).
+    _cursor_memory: Option<CursorMemory>,
 }
 
 impl Rows {
     pub fn new(budget: &Budget) -> Self {
-        Self { rows: Vec::new(), memory: budget.reserve() }
+        Self { rows: Vec::new(), memory: budget.reserve(), _cursor_memory: None }
+    }
+
+    /// Counts the rows of a cursor as idle for as long as they exist, or fails with `53200`.
+    pub fn hold(self, mut memory: CursorMemory, session: &Identity) -> Result<Self> {
+        memory.suspend(session)?;
+        Ok(Self { _cursor_memory: Some(memory), ..self })
     }
 
     pub fn push(&mut self, row: Vec<Value>) -> Result<()> {
@@ -96,6 +106,8 @@ pub(crate) struct Portal {
     pub tables: Vec<Oid>,
     /// The memory of its plan and parameters.
     pub memory: Arc<Reservation>,
+    /// The memory of its rows, if it returns them in several parts.
+    pub cursor_memory: Option<CursorMemory>,
 }
 
 impl Portal {
@@ -111,7 +123,14 @@ impl Portal {
             forbids_scrolling: true,
             tables: Vec::new(),
             memory: Arc::new(memory),
+            cursor_memory: None,
         })
+    }
+
+    /// Notes that it now waits for its client. If it holds too much memory for that, it fails and releases the memory.
+    pub fn suspend(&mut self, session: &Identity) -> Result<()> {
+        let Some(memory) = &mut self.cursor_memory else { return Ok(()) };
+        memory.suspend(session).inspect_err(|_| self.progress = Progress::Spent)
     }
 
     /// Returns a copy of a cursor that has outlived its transaction, which shares the rows.
@@ -125,6 +144,14 @@ impl Portal {
             _ => Progress::Spent,
         };
         let (columns, formats, memory) = (self.columns.clone(), self.formats.clone(), self.memory.clone());
-        Some(Box::new(Self { progress, columns, formats, memory, tables: Vec::new(), ..*self }))
+        Some(Box::new(Self {
+            progress,
+            columns,
+            formats,
+            memory,
+            tables: Vec::new(),
+            cursor_memory: None,
+            ..*self
+        }))
     }
 }

@@ -43,9 +43,16 @@ pub(crate) struct Scope {
     pub prepared: OrdMap<String, Arc<Prepared>>,
     pub transaction_time: Timestamp,
     pub statement_time: Timestamp,
+    /// The budget of the cursor that is running, if one is.
+    pub cursor_budget: Option<Budget>,
 }
 
 impl Scope {
+    /// Returns the budget that the statement reserves memory from.
+    pub fn budget(&self) -> &Budget {
+        self.cursor_budget.as_ref().unwrap_or(&self.identity.budget)
+    }
+
     /// Returns whether it may see the queries of a session, and stop them. These are not part of any snapshot, so the
     /// newest catalog decides.
     fn oversees(&self, session: &Identity) -> bool {
@@ -158,11 +165,11 @@ impl Environment for Scope {
 
     fn count_value(&self, value: &Value, bytes: usize) -> Result<()> {
         self.check_interrupt()?;
-        lock(&self.identity.large_values).add(value, bytes)
+        lock(&self.identity.large_values).add(value, bytes, self.budget())
     }
 
     fn reserve(&self) -> Reservation {
-        self.identity.budget.reserve()
+        self.budget().reserve()
     }
 
     fn has_worked_hard(&self) -> bool {

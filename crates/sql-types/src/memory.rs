@@ -35,6 +35,22 @@ impl Budget {
         Self(Arc::new(Account { owner: "One session", limit, used: 0.into(), parent }))
     }
 
+    /// Returns a budget that tells how much of a session's memory one cursor uses. It adds no limit of its own.
+    #[must_use]
+    pub fn for_cursor(&self) -> Self {
+        let Account { owner, limit, .. } = *self.0;
+        Self(Arc::new(Account { owner, limit, used: 0.into(), parent: Some(self.clone()) }))
+    }
+
+    /// Returns the share of a gateway's budget that idle cursors may hold. It is counted separately.
+    ///
+    /// Large cursors can use seven eighths of the share, which is as much as one session may use.
+    #[must_use]
+    pub fn for_idle_cursors(&self) -> Self {
+        let limit = self.0.limit / 7 * 4;
+        Self(Arc::new(Account { owner: "Idle cursors", limit, used: 0.into(), parent: None }))
+    }
+
     /// Returns a reservation of no bytes.
     #[must_use]
     pub fn reserve(&self) -> Reservation {

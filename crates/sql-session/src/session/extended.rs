@@ -168,10 +168,14 @@ impl Session {
         let name = truncate_name(name);
         let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;
         let started = self.start(&mut portal, is_last && is_first_attempt, false).await;
-        let resumed = match started {
+        let mut resumed = match started {
             Ok(Started::Returning) => self.resume(&mut portal, *limit).await,
             _ => Ok(None),
         };
+        // Outside a transaction block, the `Sync` that follows closes the portal.
+        if resumed.is_ok() && (!is_last || self.state.block == Block::Explicit) {
+            resumed = portal.suspend(&self.identity).and(resumed);
+        }
         self.portals.insert(name.to_owned(), portal);
         let tag = match started? {
             Started::Ends(ending) => return Ok(Some(ending)),

@@ -108,7 +108,7 @@ impl Session {
             gateway: gateway.clone(),
             budget: budget.clone(),
             inputs: Mutex::default(),
-            large_values: Mutex::new(LargeValues::new(&budget)),
+            large_values: Mutex::new(LargeValues::new()),
             has_worked_hard: false.into(),
         });
         let state = State {
@@ -287,6 +287,7 @@ impl Session {
             prepared: self.state.prepared.clone(),
             transaction_time: self.state.began.unwrap_or(self.statement_time),
             statement_time: self.statement_time,
+            cursor_budget: None,
         })
     }
 
@@ -295,10 +296,7 @@ impl Session {
         let transaction = self.transaction.as_mut().ok_or_else(sql_txn::conflict)?;
         let sequences = &mut self.state.sequences;
         (sequences.is_read_only, sequences.role) = (scope.values.is_read_only, scope.role);
-        Ok((
-            Runtime { transaction, environment: scope, budget: &self.identity.budget, sequences },
-            &mut self.output,
-        ))
+        Ok((Runtime { transaction, environment: scope, budget: scope.budget(), sequences }, &mut self.output))
     }
 
     /// Takes over what a statement has done to the settings.

@@ -8,6 +8,7 @@ use sql_types::{Result, Value, bail, error};
 use sql_wire::{Column, Formats};
 
 use super::{Block, CopyIn, Ending, Session};
+use crate::cursor_memory::CursorMemory;
 use crate::output::Replay;
 use crate::portal::{Lifetime, Portal, Progress, Rows, Source, Tag};
 use crate::scope::Scope;
@@ -149,7 +150,11 @@ impl Session {
         else {
             bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "portal cannot be run");
         };
-        let scope = self.scope()?;
+        let mut scope = self.scope()?;
+        if limit < u64::MAX {
+            portal.cursor_memory.get_or_insert_with(|| CursorMemory::new(&self.identity));
+        }
+        scope.cursor_budget = portal.cursor_memory.as_ref().map(|memory| memory.budget.clone());
         let mut rows = 0;
         while rows < limit {
             let (mut runtime, output) = self.runtime(&scope)?;
@@ -205,17 +210,19 @@ impl Session {
     pub(super) async fn store_held_cursors(&mut self) -> Result<()> {
         let held = self.portals.iter().filter(|(_, portal)| portal.lifetime == Lifetime::UntilCommit);
         let names = Vec::from_iter(held.map(|(name, _)| name.clone()));
-        let scope = self.scope()?;
+        let mut scope = self.scope()?;
         for name in names {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             if let Progress::Returning(source, _) = &mut portal.progress
                 && let Source::Running(execution) = source
             {
-                let mut rows = Rows::new(&self.identity.budget);
+                let memory = portal.cursor_memory.take().unwrap_or_else(|| CursorMemory::new(&self.identity));
+                scope.cursor_budget = Some(memory.budget.clone());
+                let mut rows = Rows::new(&memory.budget);
                 while let Some(row) = execution.next(&mut self.runtime(&scope)?.0).await? {
                     rows.push(row.to_vec())?;
                 }
-                *source = Source::Stored(Arc::new(rows), 0);
+                *source = Source::Stored(Arc::new(rows.hold(memory, &self.identity)?), 0);
             }
             self.portals.insert(name, portal);
         }

@@ -107,6 +107,7 @@ impl Session {
         }
         let mut cursor = self.portals.remove(name).ok_or_else(|| no_cursor(name))?;
         let rows = self.advance(&mut cursor, limit, layout).await;
+        let rows = rows.and_then(|rows| cursor.suspend(&self.identity).map(|()| rows));
         self.portals.insert(name.to_owned(), cursor);
         rows
     }

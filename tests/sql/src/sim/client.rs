@@ -205,6 +205,11 @@ pub fn execute(portal: &str) -> Request {
     request(Kind::Execute, format!("{portal}\0\0\0\0\0"))
 }
 
+#[cfg(test)]
+pub fn execute_one_row(portal: &str) -> Request {
+    request(Kind::Execute, format!("{portal}\0\0\0\0\x01"))
+}
+
 pub fn sync() -> Request {
     Request::Sync
 }

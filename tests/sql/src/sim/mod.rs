@@ -10,6 +10,8 @@ mod clock;
 mod data;
 #[cfg(test)]
 mod full_disk;
+#[cfg(test)]
+mod idle_cursors;
 mod in_process;
 mod reads;
 mod recovery;
