@@ -35,8 +35,8 @@ spec:
             properties:
               besideOthers:
                 description: |-
-                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-                  from. The condition Ready names the id when it is needed.
+                  This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+                  restored from. The condition Ready names the id when it is needed.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -69,7 +69,7 @@ spec:
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -77,12 +77,14 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                    description: |-
+                      ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                      identity.
                     maxLength: 253
                     minLength: 1
                     type: string
                   unencrypted:
-                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                     type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -118,7 +120,7 @@ spec:
             description: The observed state of the backup.
             properties:
               clusterId:
-                description: Id under which the place has the backup.
+                description: Id under which the destination has the backup.
                 type: string
               conditions:
                 description: Ready is true once the backup is complete. Its reasons Complete and Failed are final.

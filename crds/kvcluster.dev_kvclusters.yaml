@@ -848,9 +848,7 @@ spec:
                 - message: 'raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election (defaults: 1s and 100ms)'
                   rule: 'has(self.heartbeat) && !self.heartbeat.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.electionTimeout) && !self.electionTimeout.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.roundTrip) && !self.roundTrip.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || [has(self.roundTrip) ? duration(self.roundTrip) : duration(''0s'')].all(trip, [has(self.heartbeat) ? duration(self.heartbeat) : (trip > duration(''100ms'') ? trip : duration(''100ms''))].all(beat, beat + beat + beat + beat + beat <= (has(self.electionTimeout) ? duration(self.electionTimeout) : duration(''1s'')) || !has(self.electionTimeout) && beat <= trip + trip))'
               ranges:
-                description: |-
-                  Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
-                  newer than version 0.1.0.
+                description: Where the keys are split into ranges. Changing this restarts no member.
                 properties:
                   merges:
                     description: 'Whether small, quiet neighbours are merged. Default: true.'
@@ -1032,8 +1030,9 @@ spec:
                       rule: self.matches('^[0-9]+$')
                   cluster:
                     description: |-
-                      The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
-                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
+                      The cluster that was backed up, if the destination has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared
+                      destination.
                     maxLength: 256
                     minLength: 1
                     type: string
@@ -1048,11 +1047,11 @@ spec:
                       rule: self.matches('^[0-9a-f]{32}$')
                   ifExists:
                     description: |-
-                      Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
-                      disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+                      Starts empty if the destination has no backup of this cluster yet, so that one manifest suits the first day and a
+                      disaster. A destination that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
                     type: boolean
                   layer:
-                    description: Takes only this layer and those that lead to it, to choose at a fork.
+                    description: Takes only this backup and those that lead to it, to choose at a fork.
                     maxLength: 32
                     minLength: 32
                     type: string
@@ -1070,7 +1069,7 @@ spec:
                         minLength: 1
                         type: string
                       keySecret:
-                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1078,12 +1077,14 @@ spec:
                         description: Uses the credentials of the pod or its machine.
                         type: boolean
                       serviceAccountName:
-                        description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                        description: |-
+                          ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                          identity.
                         maxLength: 253
                         minLength: 1
                         type: string
                       unencrypted:
-                        description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                        description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                         type: boolean
                       url:
                         description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -1101,7 +1102,7 @@ spec:
                     - message: set either place.keySecret or place.unencrypted
                       rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
                   without:
-                    description: Damaged layers to leave out.
+                    description: Damaged backups to leave out.
                     items:
                       maxLength: 32
                       minLength: 32
@@ -1132,9 +1133,7 @@ spec:
                 - message: 'snapshotBytesPerSecond must be at least 1048576 (1 MiB): a slower snapshot might never finish'
                   rule: self >= 1048576
               splitBytes:
-                description: |-
-                  Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
-                  version 0.1.0 do not start if this is set.
+                description: 'Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB).'
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -1142,9 +1141,7 @@ spec:
                 - message: splitBytes must be at least 1048576 (1 MiB), or 0 to turn splits by size off
                   rule: self == 0 || self >= 1048576
               splitRequestsPerSecond:
-                description: |-
-                  Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.
-                  Members of version 0.1.0 do not start if this is set.
+                description: 'Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.'
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -1671,7 +1668,7 @@ spec:
               ranges:
                 description: |-
                   The ranges that hold the keys. Only `total` is present while the cluster has no leader, and the figures about
-                  places and moves only once it has been split.
+                  placement and moves only once it has been split.
                 properties:
                   blocked:
                     description: Ranges that have to move for a repair or a drain, but that no member can take.
@@ -1800,10 +1797,10 @@ spec:
                 description: The restore that the cluster started from.
                 properties:
                   foundNoBackup:
-                    description: Whether the cluster has started empty, because the place had no backup of it.
+                    description: Whether the cluster has started empty, because the destination had no backup of it.
                     type: boolean
                   layer:
-                    description: The last layer of the chain.
+                    description: The last backup of the chain.
                     type: string
                   nodes:
                     description: The members that it was loaded into.

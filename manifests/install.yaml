@@ -204,8 +204,8 @@ spec:
             properties:
               besideOthers:
                 description: |-
-                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-                  from. The condition Ready names the id when it is needed.
+                  This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+                  restored from. The condition Ready names the id when it is needed.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -238,7 +238,7 @@ spec:
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -246,12 +246,14 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                    description: |-
+                      ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                      identity.
                     maxLength: 253
                     minLength: 1
                     type: string
                   unencrypted:
-                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                     type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -287,7 +289,7 @@ spec:
             description: The observed state of the backup.
             properties:
               clusterId:
-                description: Id under which the place has the backup.
+                description: Id under which the destination has the backup.
                 type: string
               conditions:
                 description: Ready is true once the backup is complete. Its reasons Complete and Failed are final.
@@ -407,8 +409,8 @@ spec:
                   rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
               besideOthers:
                 description: |-
-                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-                  from. The condition Ready names the id when it is needed.
+                  This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+                  restored from. The condition Ready names the id when it is needed.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -442,7 +444,7 @@ spec:
               keepFor:
                 description: |-
                   How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
-                  that share a place all follow the longest.
+                  that share a destination all follow the longest.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -483,7 +485,7 @@ spec:
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -491,12 +493,14 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                    description: |-
+                      ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                      identity.
                     maxLength: 253
                     minLength: 1
                     type: string
                   unencrypted:
-                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                     type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -536,7 +540,7 @@ spec:
             - message: maxTrialAge needs trials
               rule: has(self.trials) || !has(self.maxTrialAge)
           status:
-            description: What the place holds of the cluster, as the last successful run has read it.
+            description: What the destination holds of the cluster, as the last successful run has read it.
             properties:
               clusterId:
                 description: The id of the cluster that they describe. A restore or a recovery gives the cluster a new one.
@@ -578,7 +582,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               forked:
-                description: Whether the latest state is ambiguous, as when copies of the cluster have written to the place.
+                description: Whether the latest state is ambiguous, as when copies of the cluster have written to the destination.
                 type: boolean
               lastGap:
                 description: The end of the last gap, in which nothing can be restored.
@@ -613,13 +617,13 @@ spec:
                 format: date-time
                 type: string
               place:
-                description: The place that the other fields describe.
+                description: The destination that the other fields describe.
                 type: string
               pruneError:
-                description: Why the last backup could not delete the layers that are no longer needed.
+                description: Why the last run could not delete the backups that are no longer needed.
                 type: string
               readAt:
-                description: When the place was read.
+                description: When the destination was read.
                 format: date-time
                 type: string
               restorable:
@@ -639,7 +643,7 @@ spec:
                   type: object
                 type: array
               since:
-                description: When the place or the cluster last changed, so that the earlier backups no longer counted.
+                description: When the destination or the cluster last changed, so that the earlier backups no longer counted.
                 format: date-time
                 type: string
               verified:
@@ -1513,9 +1517,7 @@ spec:
                 - message: 'raft.electionTimeout must be at least five times raft.heartbeat, or a single lost heartbeat could cause an election (defaults: 1s and 100ms)'
                   rule: 'has(self.heartbeat) && !self.heartbeat.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.electionTimeout) && !self.electionTimeout.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || has(self.roundTrip) && !self.roundTrip.matches(''^[1-9][0-9]{0,5}(ms|s|m|h)$'') || [has(self.roundTrip) ? duration(self.roundTrip) : duration(''0s'')].all(trip, [has(self.heartbeat) ? duration(self.heartbeat) : (trip > duration(''100ms'') ? trip : duration(''100ms''))].all(beat, beat + beat + beat + beat + beat <= (has(self.electionTimeout) ? duration(self.electionTimeout) : duration(''1s'')) || !has(self.electionTimeout) && beat <= trip + trip))'
               ranges:
-                description: |-
-                  Where the keys are split into ranges. Changing this restarts no member. It has no effect until all members are
-                  newer than version 0.1.0.
+                description: Where the keys are split into ranges. Changing this restarts no member.
                 properties:
                   merges:
                     description: 'Whether small, quiet neighbours are merged. Default: true.'
@@ -1697,8 +1699,9 @@ spec:
                       rule: self.matches('^[0-9]+$')
                   cluster:
                     description: |-
-                      The cluster that was backed up, if the place has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
-                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared place.
+                      The cluster that was backed up, if the destination has several: `NAMESPACE/NAME`, or its id. With `ifExists`, the
+                      default is this cluster's own name, and setting that name confirms that the cluster may be new in a shared
+                      destination.
                     maxLength: 256
                     minLength: 1
                     type: string
@@ -1713,11 +1716,11 @@ spec:
                       rule: self.matches('^[0-9a-f]{32}$')
                   ifExists:
                     description: |-
-                      Starts empty if the place has no backup of this cluster yet, so that one manifest suits the first day and a
-                      disaster. A place that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
+                      Starts empty if the destination has no backup of this cluster yet, so that one manifest suits the first day and a
+                      disaster. A destination that cannot be read never counts as empty. With `at` or `layer`, the backup must exist.
                     type: boolean
                   layer:
-                    description: Takes only this layer and those that lead to it, to choose at a fork.
+                    description: Takes only this backup and those that lead to it, to choose at a fork.
                     maxLength: 32
                     minLength: 32
                     type: string
@@ -1735,7 +1738,7 @@ spec:
                         minLength: 1
                         type: string
                       keySecret:
-                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                        description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1743,12 +1746,14 @@ spec:
                         description: Uses the credentials of the pod or its machine.
                         type: boolean
                       serviceAccountName:
-                        description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                        description: |-
+                          ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                          identity.
                         maxLength: 253
                         minLength: 1
                         type: string
                       unencrypted:
-                        description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                        description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                         type: boolean
                       url:
                         description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -1766,7 +1771,7 @@ spec:
                     - message: set either place.keySecret or place.unencrypted
                       rule: '!(has(self.keySecret) && has(self.unencrypted) && self.unencrypted)'
                   without:
-                    description: Damaged layers to leave out.
+                    description: Damaged backups to leave out.
                     items:
                       maxLength: 32
                       minLength: 32
@@ -1797,9 +1802,7 @@ spec:
                 - message: 'snapshotBytesPerSecond must be at least 1048576 (1 MiB): a slower snapshot might never finish'
                   rule: self >= 1048576
               splitBytes:
-                description: |-
-                  Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB). Members of
-                  version 0.1.0 do not start if this is set.
+                description: 'Size of the data at which a range is split, in bytes. 0 means never. Default: 536870912 (512 MiB).'
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -1807,9 +1810,7 @@ spec:
                 - message: splitBytes must be at least 1048576 (1 MiB), or 0 to turn splits by size off
                   rule: self == 0 || self >= 1048576
               splitRequestsPerSecond:
-                description: |-
-                  Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.
-                  Members of version 0.1.0 do not start if this is set.
+                description: 'Sustained rate of requests at which a range is split, unless it is the only one. 0 means never. Default: 10000.'
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -2336,7 +2337,7 @@ spec:
               ranges:
                 description: |-
                   The ranges that hold the keys. Only `total` is present while the cluster has no leader, and the figures about
-                  places and moves only once it has been split.
+                  placement and moves only once it has been split.
                 properties:
                   blocked:
                     description: Ranges that have to move for a repair or a drain, but that no member can take.
@@ -2465,10 +2466,10 @@ spec:
                 description: The restore that the cluster started from.
                 properties:
                   foundNoBackup:
-                    description: Whether the cluster has started empty, because the place had no backup of it.
+                    description: Whether the cluster has started empty, because the destination had no backup of it.
                     type: boolean
                   layer:
-                    description: The last layer of the chain.
+                    description: The last backup of the chain.
                     type: string
                   nodes:
                     description: The members that it was loaded into.

@@ -47,8 +47,8 @@ spec:
                   rule: '!self.trim().matches(''(?i)^([^[:space:]]+[[:space:]]+){2}(3[01]([-,]3[01])*[[:space:]]+(0?2|feb)|31[[:space:]]+(0?[2469]|11|feb|apr|jun|sep|nov)(,(0?[2469]|11|feb|apr|jun|sep|nov))*)[[:space:]]+[*?]$'')'
               besideOthers:
                 description: |-
-                  This cluster's id, to back it up although the place has an earlier cluster of this name that it was not restored
-                  from. The condition Ready names the id when it is needed.
+                  This cluster's id, to back it up although the destination has an earlier cluster of this name that it was not
+                  restored from. The condition Ready names the id when it is needed.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -82,7 +82,7 @@ spec:
               keepFor:
                 description: |-
                   How long every moment stays restorable, as in `30d`. Default: for ever. Schedules of one cluster
-                  that share a place all follow the longest.
+                  that share a destination all follow the longest.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -123,7 +123,7 @@ spec:
                     minLength: 1
                     type: string
                   keySecret:
-                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new place needs this, or `unencrypted`.
+                    description: Secret whose entry `keys` is the key file of an encrypted backup. A new destination needs this, or `unencrypted`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -131,12 +131,14 @@ spec:
                     description: Uses the credentials of the pod or its machine.
                     type: boolean
                   serviceAccountName:
-                    description: ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload identity.
+                    description: |-
+                      ServiceAccount of the pods, for `machineCredentials`. With `az://`, the pods then ask for Azure's workload
+                      identity.
                     maxLength: 253
                     minLength: 1
                     type: string
                   unencrypted:
-                    description: Lets a new place do without `keySecret`. Whoever can read the bucket can then read all data.
+                    description: Lets a new destination do without `keySecret`. Whoever can read the bucket can then read all data.
                     type: boolean
                   url:
                     description: '`s3://BUCKET/PATH`, `gs://BUCKET/PATH` or `az://CONTAINER/PATH`. Several clusters can share one.'
@@ -176,7 +178,7 @@ spec:
             - message: maxTrialAge needs trials
               rule: has(self.trials) || !has(self.maxTrialAge)
           status:
-            description: What the place holds of the cluster, as the last successful run has read it.
+            description: What the destination holds of the cluster, as the last successful run has read it.
             properties:
               clusterId:
                 description: The id of the cluster that they describe. A restore or a recovery gives the cluster a new one.
@@ -218,7 +220,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               forked:
-                description: Whether the latest state is ambiguous, as when copies of the cluster have written to the place.
+                description: Whether the latest state is ambiguous, as when copies of the cluster have written to the destination.
                 type: boolean
               lastGap:
                 description: The end of the last gap, in which nothing can be restored.
@@ -253,13 +255,13 @@ spec:
                 format: date-time
                 type: string
               place:
-                description: The place that the other fields describe.
+                description: The destination that the other fields describe.
                 type: string
               pruneError:
-                description: Why the last backup could not delete the layers that are no longer needed.
+                description: Why the last run could not delete the backups that are no longer needed.
                 type: string
               readAt:
-                description: When the place was read.
+                description: When the destination was read.
                 format: date-time
                 type: string
               restorable:
@@ -279,7 +281,7 @@ spec:
                   type: object
                 type: array
               since:
-                description: When the place or the cluster last changed, so that the earlier backups no longer counted.
+                description: When the destination or the cluster last changed, so that the earlier backups no longer counted.
                 format: date-time
                 type: string
               verified:
