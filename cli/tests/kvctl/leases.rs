@@ -1,5 +1,6 @@
 //! Keys with a TTL, and `kvctl lock`.
 
+use rustix::process::{Pid, kill_process};
 use testing::{Cluster, Options, Signal, signal, wait_until};
 
 use crate::{begin, end, kvctl, next_line};
@@ -90,7 +91,11 @@ async fn a_command_is_killed_if_the_lock_is_lost_while_its_guard_is_paused() {
     let cluster = Cluster::start(1, Options::default()).await;
     let script = "echo $PPID; sleep 20; echo survived";
     let mut holder = begin(&cluster.nodes, &["lock", "l", "--ttl", "3s", "--", "sh", "-c", script]);
-    signal(next_line(&mut holder.stdout).parse().unwrap(), Signal::STOP);
+    // The guard is no child of this process, so `signal` cannot wait until it has stopped.
+    let guard = next_line(&mut holder.stdout);
+    kill_process(Pid::from_raw(guard.parse().unwrap()).unwrap(), Signal::STOP).unwrap();
+    let is_stopped = || std::fs::read_to_string(format!("/proc/{guard}/stat")).unwrap().contains(") T ");
+    wait_until("the guard has stopped", async || is_stopped().then_some(())).await;
     kvctl(&cluster.nodes, &["put", "l", "taken over"]).success();
     wait_until("kvctl has ended", async || holder.try_wait().unwrap()).await;
     let stopped = end(holder);

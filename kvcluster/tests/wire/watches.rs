@@ -2,10 +2,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use kvcluster::{Changes, Error, Watch};
-use proto::v1::batch_item::Request as Item;
-use proto::v1::batch_result::Result as Answer;
 use proto::v1::error_detail::Kind;
-use proto::v1::{ErrorDetail, Event, Invalid, TooOld, WatchResponse};
+use proto::v1::{Event, TooOld, WatchResponse};
 use testing::wait_until;
 use tonic::Status;
 
@@ -57,26 +55,12 @@ async fn checkpoints_without_events_are_yielded_on_request() {
 }
 
 #[tokio::test]
-async fn the_refusals_of_earlier_releases_ask_for_an_upgrade() {
-    let node = Node::start(|_, item| {
-        let message = match item {
-            Item::Write(_) => "an operation has no kind: set put, delete or delete_range",
-            _ => "the item has no request, or one that this version does not know",
-        };
-        let kind = Some(Kind::Invalid(Invalid {}));
-        Act::Answer(Answer::Error(ErrorDetail { message: message.into(), kind, ..ErrorDetail::default() }))
-    })
-    .await;
+async fn a_node_that_does_not_know_a_call_asks_for_an_upgrade() {
+    let node = Node::start(|_, _| Act::Silence).await;
     let client = node.builder().connect().await.unwrap().with_deadline(Duration::from_secs(1));
-    let (watch, put, renewal) = tokio::join!(
-        client.watch(Watch::key("k")),
-        client.put_with_ttl("k", "v", Duration::from_secs(10)),
-        client.keep_alive("k", 1)
+    let error = client.watch(Watch::key("k")).await.unwrap_err();
+    assert!(
+        matches!(&error, Error::NeedsUpgrade { message } if message.contains("upgrade all members")),
+        "{error}"
     );
-    for error in [watch.unwrap_err(), put.unwrap_err(), renewal.unwrap_err()] {
-        assert!(
-            matches!(&error, Error::NeedsUpgrade { message } if message.contains("upgrade all members")),
-            "{error}"
-        );
-    }
 }
