@@ -1,15 +1,22 @@
 //! Large clusters: few moves, and fast plans. `--nocapture` shows the figures.
 
-#![expect(clippy::disallowed_methods, reason = "these tests measure how long a plan takes")]
-
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use placement::{Duty, plan};
 use raft::NodeId;
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::model::{MIB, Model};
 
 const ZONES: u64 = 4;
+/// The most CPU time that a plan may take for each range. Tests are built with little optimisation, which makes a plan
+/// two to three times slower than in the shipped programs.
+const PER_RANGE: Duration = Duration::from_micros(25);
+
+/// Returns the CPU time of this thread, which does not depend on what else the machine runs.
+fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
+}
 
 fn zone(id: u64) -> String {
     format!("zone {}", id % ZONES)
@@ -52,9 +59,9 @@ fn check(name: &str, model: &mut Model) {
     model.copies = 0;
     loop {
         model.report_space();
-        let start = Instant::now();
+        let start = cpu_time();
         let plan = plan(&model.cluster);
-        times.push(start.elapsed());
+        times.push(cpu_time() - start);
         if plan.moves.is_empty() {
             assert_eq!((plan.moving, plan.blocked, plan.short_of_copies), (0, 0, 0));
             break;
@@ -81,9 +88,7 @@ fn check(name: &str, model: &mut Model) {
         times.len(),
     );
     assert!(copied * 10 <= minimum * 11 && model.copies as u64 * 10 <= least_moves * 11);
-    assert!(
-        slowest < Duration::from_secs(1).max(Duration::from_micros(10) * model.cluster.ranges.len() as u32)
-    );
+    assert!(slowest < Duration::from_secs(1).max(PER_RANGE * model.cluster.ranges.len() as u32));
     let after = serving(model);
     assert_eq!(after.iter().sum::<u64>(), total);
     assert!(after.iter().all(|used| used.abs_diff(share) * 100 <= share * 6), "{name}: {after:?}");
