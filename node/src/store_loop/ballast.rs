@@ -6,6 +6,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{FallocateFlags, fallocate};
+use storage_rocks::disk::delete;
+
+use super::fault::Fault;
 
 const NAME: &str = "ballast";
 /// The maximum size, until the memtables grow. A start needs no more than this to write what was in them into tables.
@@ -48,6 +51,13 @@ impl Ballast {
         Ok(ballast)
     }
 
+    /// Checks whether the file was [released](release) since it was opened, so that it is created again in time.
+    pub(super) fn refresh(&mut self) {
+        if !self.path.exists() {
+            self.bytes = 0;
+        }
+    }
+
     /// Creates or enlarges the file for memtables of this `scale`, if there is enough space. It never shrinks here,
     /// because the scale falls when the disk fills up, and the large memtables may not be flushed yet.
     pub(super) fn keep(&mut self, free: u64, scale: f64) {
@@ -61,6 +71,11 @@ impl Ballast {
             tracing::info!(%error, bytes, "cannot set space aside for a start on a full disk");
         }
     }
+}
+
+/// Deletes the ballast of a data folder. Returns whether there was one.
+pub(super) fn release(data: &Path) -> Result<bool, Fault> {
+    delete(&data.join(NAME)).map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })
 }
 
 /// Creates or enlarges a file. If that fails, tries to give back what it has taken.
@@ -104,6 +119,17 @@ mod tests {
         );
         open(RESERVE / 4 - 1).keep(RESERVE / 4, 1.0);
         assert_eq!(there(), None);
+    }
+
+    #[test]
+    fn a_released_file_is_created_again() {
+        const RESERVE: u64 = 1 << 20;
+        let folder = tempfile::tempdir().unwrap();
+        let mut ballast = Ballast::open(folder.path(), RESERVE, 1.0, 2 * RESERVE).unwrap();
+        assert_eq!([(); 2].map(|()| release(folder.path())), [Ok(true), Ok(false)]);
+        ballast.refresh();
+        ballast.keep(2 * RESERVE, 1.0);
+        assert!(folder.path().join(NAME).exists());
     }
 
     #[test]

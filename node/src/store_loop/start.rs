@@ -75,13 +75,14 @@ pub fn start(parts: Parts) -> Result<(Handle, Running), Fault> {
     // Nothing is written to a folder that is incomplete.
     Folders::of(&parts.data).check_log()?;
     let free = free_bytes(&parts.data)?;
-    let ballast =
+    let mut ballast =
         Ballast::open(&parts.data, parts.snapshot_worker.reserve_bytes, parts.engine.max_scale, free)
             .map_err(|error| Fault::NoFreeSpace { detail: error.to_string() })?;
     // The loop must go on sending heartbeats, so the store throttles its clients instead.
     let engine = EngineSettings { is_throttled: true, ..parts.engine.clone() };
     let offline = Offline { data: parts.data.clone(), engine, log: parts.log.clone() };
     let (log, engine) = offline.open()?;
+    ballast.refresh();
     let databases: Databases = Arc::new([(folders::LOG, log.gauge()), (folders::ENGINE, engine.gauge())]);
     let has_hard_links = engine.has_hard_links();
     start_on(log, engine, has_hard_links, databases, ballast, parts)

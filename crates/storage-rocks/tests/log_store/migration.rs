@@ -150,24 +150,30 @@ fn a_disk_without_space_for_the_copy_keeps_the_logs_and_says_what_is_needed() {
     assert_opens_with(disk.path(), 10_000);
 }
 
-/// The disk has enough bytes, but too few inodes.
+/// The disk has enough bytes, but only as many inodes as RocksDB needs to open the database.
 #[test]
 fn a_copy_that_fills_the_disk_is_undone() {
-    let Some(disk) = Disk::new("size=128m,nr_inodes=64") else { return };
-    legacy_log(disk.path(), 25_000);
-    let names = (0..).map(|number: u32| disk.path().join(number.to_string()));
-    let mut fillers: Vec<_> = names.take_while(|file| fs::write(file, []).is_ok()).collect();
+    let original = TempDir::new().unwrap();
+    LegacyLog::with_replica(original.path(), BUSY).append(BUSY, entries(1..=40_000));
+    drop(LegacyLog::open(original.path()));
     let settings = LogSettings { segment_bytes: 64 << 10, ..LogSettings::default() };
-    let mut was_undone = false;
-    while let Err(error) = DiskLogStore::open(disk.path(), &settings) {
-        was_undone |= matches!(error, LogStoreError::NoSpaceToMigrate { .. });
-        assert!(matches!(error, LogStoreError::NoSpace | LogStoreError::NoSpaceToMigrate { .. }), "{error}");
-        assert!(error == LogStoreError::NoSpace || !segment_folder(disk.path()).exists());
-        fs::remove_file(fillers.pop().unwrap()).unwrap();
+    for free_inodes in 0.. {
+        // Each round needs a new disk, because RocksDB leaves files behind if it cannot open the database.
+        let Some(disk) = Disk::new("size=256m,nr_inodes=64") else { return };
+        copy(original.path(), disk.path());
+        let names = (0..).map(|number: u32| disk.path().join(number.to_string()));
+        let fillers: Vec<_> = names.take_while(|file| fs::write(file, []).is_ok()).collect();
+        let (freed, kept) = fillers.split_at(free_inodes);
+        freed.iter().for_each(|file| fs::remove_file(file).unwrap());
+        match DiskLogStore::open(disk.path(), &settings).err() {
+            Some(LogStoreError::NoSpace) => continue,
+            Some(LogStoreError::NoSpaceToMigrate { needed, free }) => assert!(needed <= free),
+            other => panic!("{free_inodes} inodes: {other:?}"),
+        }
+        assert!(!segment_folder(disk.path()).exists());
+        kept.iter().for_each(|file| fs::remove_file(file).unwrap());
+        return assert_opens_with(disk.path(), 40_000);
     }
-    assert!(was_undone);
-    fillers.iter().for_each(|file| fs::remove_file(file).unwrap());
-    assert_opens_with(disk.path(), 25_000);
 }
 
 #[test]
