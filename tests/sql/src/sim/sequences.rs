@@ -156,6 +156,7 @@ fn cost_of_keys(gateways: u64, clients: usize) -> [usize; 2] {
 fn serial_keys_take_few_round_trips_and_log_entries() {
     let cases = [(1, 1), (1, 16), (2, 2), (2, 4), (2, 16)];
     let costs = cases.map(|(gateways, clients)| cost_of_keys(gateways, clients));
+    println!("round trips and log entries for {cases:?}: {costs:?}");
     let limits = [[101, 9], [23, 2], [300, 101], [200, 90], [66, 30]];
     let is_within = |(cost, limit): (&[usize; 2], [usize; 2])| cost[0] <= limit[0] && cost[1] <= limit[1];
     assert!(costs.iter().zip(limits).all(is_within), "{costs:?}");

@@ -23,7 +23,9 @@ pub struct Tickets {
 #[derive(Debug)]
 struct Draw {
     value: i64,
-    /// From the request to the response. It is the same for all values of a statement.
+    /// The position of the first value of its statement among all draws.
+    statement: usize,
+    /// From the request to the response.
     time: Range<Duration>,
 }
 
@@ -38,7 +40,9 @@ impl Tickets {
     /// Notes a statement that has ended.
     pub fn note(&mut self, statement: &str, response: &Response, time: Range<Duration>) {
         if statement.starts_with(TICKET) {
-            self.draws.extend(response.numbers().into_iter().map(|value| Draw { value, time: time.clone() }));
+            let statement = self.draws.len();
+            let draw = |value| Draw { value, statement, time: time.clone() };
+            self.draws.extend(response.numbers().into_iter().map(draw));
         } else if let Some(arguments) = statement.strip_prefix(SET_TICKET) {
             let value: i64 = arguments.split([',', ')']).next().unwrap().parse().unwrap();
             let has_succeeded = matches!(response, Response::Done(_));
@@ -54,7 +58,7 @@ impl Tickets {
             }
             let series = later.value / SERIES;
             let is_higher = |earlier: &&Draw| {
-                let precedes = earlier.time.end < later.time.start || earlier.time == later.time;
+                let precedes = earlier.time.end < later.time.start || earlier.statement == later.statement;
                 precedes && earlier.value / SERIES == series && earlier.value > later.value
             };
             if let Some(earlier) = self.draws[..at].iter().find(is_higher) {
