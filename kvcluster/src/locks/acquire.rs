@@ -20,7 +20,7 @@ impl Client {
     /// elect a leader, all candidates call this, and others [observe](Client::observe) the key.
     ///
     /// ```no_run
-    /// # async fn example(client: kvcluster::Client) -> Result<(), client::Error> {
+    /// # async fn example(client: kvcluster::Client) -> Result<(), kvcluster::Error> {
     /// use std::time::Duration;
     ///
     /// let lock = client.lock("locks/report", "worker 1", Duration::from_secs(10)).await?;

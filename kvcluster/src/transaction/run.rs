@@ -29,7 +29,7 @@ impl Client {
     /// reads still hold. If the closure returns an error, nothing is written.
     ///
     /// ```no_run
-    /// # async fn example(client: kvcluster::Client) -> Result<(), client::Error> {
+    /// # async fn example(client: kvcluster::Client) -> Result<(), kvcluster::Error> {
     /// let moved = client.transaction(async |t| {
     ///     let Some(value) = t.get("from").await? else { return Ok(false) };
     ///     t.delete("from");

@@ -69,7 +69,7 @@ impl Client {
     /// Opens a watch. Once this has returned, the watch sees every later write.
     ///
     /// ```no_run
-    /// # async fn example(client: kvcluster::Client) -> Result<(), client::Error> {
+    /// # async fn example(client: kvcluster::Client) -> Result<(), kvcluster::Error> {
     /// let mut watcher = client.watch(kvcluster::Watch::prefix("user/")).await?;
     /// loop {
     ///     for event in watcher.next().await?.events {
