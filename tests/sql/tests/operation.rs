@@ -18,11 +18,11 @@ pub async fn client(cluster: &Cluster) -> Client {
     Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap()
 }
 
-/// Runs a command of `kvctl` that takes `--admin-endpoint`, and must succeed. Returns its output.
+/// Runs a command of `kvctl` that must succeed. Returns its output.
 pub async fn kvctl(cluster: &Cluster, arguments: &[&str]) -> String {
     let mut command = tokio::process::Command::new(testing::kv_node().with_file_name("kvctl"));
     command.args(arguments).arg(format!("--endpoints={}", cluster.nodes[0].client_address()));
-    command.arg(format!("--admin-endpoint={}", cluster.nodes[0].peer_address()));
+    command.env("KVCTL_ADMIN_ENDPOINT", cluster.nodes[0].peer_address().to_string());
     command.env("KVCTL_UNENCRYPTED", "true");
     let output = command.output().await.unwrap();
     assert!(output.status.success(), "{output:?}");
