@@ -9,13 +9,13 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::model::{MIB, Model};
 
 const ZONES: u64 = 4;
-/// The most CPU time that a plan may take for each range. Tests are built with little optimisation, which makes a plan
-/// two to three times slower than in the shipped programs.
-const PER_RANGE: Duration = Duration::from_micros(25);
+/// The most CPU time that a plan may take for each range.
+const PER_RANGE: Duration = Duration::from_micros(10);
 
 /// Returns the CPU time of this thread, which does not depend on what else the machine runs.
 fn cpu_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 fn zone(id: u64) -> String {
