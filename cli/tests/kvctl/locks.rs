@@ -16,9 +16,7 @@ async fn stranded() -> (Cluster, Vec<Range>) {
     }
     cluster.split("h").await;
     cluster.split("p").await;
-    cluster.set_replication(1).await;
-    cluster.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
-    let ranges = cluster.node(cluster.leader().await.node).list_ranges().await.unwrap();
+    let ranges = cluster.place_one_range_on_each_node().await;
     let [anchor, locked, slow] = [0, 1, 2].map(|at| ranges[at].voters[0]);
 
     // The commit waits for the vote of the third range, and loses its coordinator meanwhile.

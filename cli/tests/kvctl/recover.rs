@@ -155,8 +155,7 @@ async fn a_range_without_any_copy_is_only_given_up_on_request() {
 #[tokio::test]
 async fn a_leader_with_a_wrong_clock_stops_no_recovery_halfway() {
     let mut cluster = filled(3).await;
-    cluster.set_replication(1).await;
-    cluster.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
+    cluster.place_one_range_on_each_node().await;
     lead_with_clock("-5m", &mut cluster).await;
     cluster.nodes.truncate(2);
     let (_, hash) = plan(&cluster.nodes, "3");

@@ -1,9 +1,9 @@
 //! Changes the layout of a cluster, and waits until its replicas have moved.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use proto::admin::v1::{DrainNodeRequest, Placement, SetLayoutRequest};
+use proto::admin::v1::{DrainNodeRequest, Placement, Range, SetLayoutRequest};
 
 use crate::Cluster;
 use crate::process::wait_within;
@@ -33,6 +33,21 @@ impl Cluster {
                 .then_some(())
         })
         .await;
+    }
+
+    /// Leaves one copy of each of three ranges, each on a node of its own, and returns these ranges.
+    ///
+    /// # Panics
+    /// Panics if this takes too long.
+    pub async fn place_one_range_on_each_node(&self) -> Vec<Range> {
+        self.set_replication(1).await;
+        self.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
+        wait_within(MOVES, "the list of ranges shows the last move", async || {
+            let ranges = self.node(self.leader().await.node).list_ranges().await?;
+            let nodes = BTreeSet::from_iter(ranges.iter().flat_map(|range| &range.voters)).len();
+            (nodes == 3 && ranges.iter().all(|range| range.voters.len() == 1)).then_some(ranges)
+        })
+        .await
     }
 
     /// Starts to move all ranges off a member.

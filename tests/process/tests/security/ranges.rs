@@ -135,20 +135,26 @@ async fn a_stranded_lock_only_names_its_key_to_callers_who_may_read_it() {
     for key in ["bank/h", "bank/x"] {
         site.cluster.split(key).await;
     }
-    site.cluster.set_replication(1).await;
-    site.cluster.wait_placed("each node has one range", 3, |shares| shares.values().all(|of| *of == 1)).await;
-    let ranges = site.cluster.node(site.cluster.leader().await.node).list_ranges().await.unwrap();
+    let ranges = site.cluster.place_one_range_on_each_node().await;
     let [coordinator, locked, slow] = [0, 1, 2].map(|at| ranges[at].voters[0]);
+
+    let put = |key: &'static str| operation::Kind::Put(PutOperation { key: key.into(), value: "v".into() });
+    let write = |keys: [_; 3]| WriteRequest {
+        operations: keys.map(|key| Operation { kind: Some(put(key)) }).to_vec(),
+        ..Default::default()
+    };
+    let mut app = site.kv(coordinator, "app");
+    // Nothing repeats the second write, so the first one has to show that the ranges work together.
+    let works = async || app.write(write(["bank/b", "bank/h", "bank/y"])).await.ok();
+    wait_until("a write reaches all ranges", works).await;
+    let left = || site.cluster.node(locked).metric("kvcluster_transaction_locks_left_total");
+    let left_before = left().unwrap();
 
     // The commit waits for the vote of the third range, and loses its coordinator meanwhile.
     site.cluster.node(slow).signal(Signal::STOP);
-    let put = |key: &'static str| operation::Kind::Put(PutOperation { key: key.into(), value: "v".into() });
-    let operations =
-        ["bank/a", "bank/secret", "bank/z"].map(|key| Operation { kind: Some(put(key)) }).to_vec();
-    let mut app = site.kv(coordinator, "app");
-    tokio::spawn(async move { app.write(WriteRequest { operations, ..Default::default() }).await });
-    let left = || site.cluster.node(locked).metric("kvcluster_transaction_locks_left_total");
-    wait_until("the lock is laid", async || left().filter(|count| *count > 0)).await;
+    let request = write(["bank/a", "bank/secret", "bank/z"]);
+    tokio::spawn(async move { app.write(request).await });
+    wait_until("the lock is laid", async || left().filter(|count| *count > left_before)).await;
     site.cluster.node_mut(coordinator).kill();
     site.cluster.node(slow).signal(Signal::CONT);
 
