@@ -60,16 +60,20 @@ async fn a_cluster_grows_and_shrinks_with_its_data() {
 
 #[tokio::test]
 async fn a_stopping_leader_hands_over_without_an_election_timeout() {
-    // So long that the test would notice an election.
-    let flags = ["--election-timeout", "10s", "--promise", "5s"].map(str::to_owned).to_vec();
-    let mut cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
+    let mut cluster = Cluster::start(3, Options::default()).await;
+    let leader = cluster.leader().await.node;
+    // From here on, only the leader could begin an election before this test gives up.
+    for follower in (1..=3).filter(|node| *node != leader) {
+        let follower = cluster.node_mut(follower);
+        follower.options.flags.push("--election-timeout=10m".to_owned());
+        follower.kill();
+        follower.start();
+        follower.wait_live().await;
+    }
+    put(&cluster, leader, "before").await;
     let before = cluster.leader().await;
-    put(&cluster, before.node, "before").await;
-    let begun = std::time::Instant::now();
     assert_eq!(cluster.node_mut(before.node).stop().await.code(), Some(0));
-    assert!(begun.elapsed() < Duration::from_secs(6), "{:?}", begun.elapsed());
     let after = cluster.leader().await;
-    assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
     assert_eq!((after.term, after.node == before.node), (before.term + 1, false));
     has(&cluster, after.node, "before").await;
 }

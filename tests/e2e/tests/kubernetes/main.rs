@@ -28,11 +28,10 @@ mod upgrade;
 use e2e::kube::Ended;
 use e2e::load::Report;
 
-/// Asserts what every planned change has to guarantee: no request fails, and the p99 of writes is below one second.
+/// Asserts what every planned change has to guarantee: no request fails.
 fn assert_undisturbed(what: &str, report: &Report) {
     assert_correct(what, report);
     assert_eq!((report.failed, report.unknown, report.unread), (0, 0, 0), "{what}: {report:?}");
-    assert!(report.write_p99_millis < 1_000, "{what}: {report:?}");
 }
 
 /// Asserts that the history is linearizable and no acknowledged write was lost.

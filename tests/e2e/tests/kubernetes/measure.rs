@@ -17,7 +17,9 @@ async fn from_apply_to_available() {
         scene("apply", async |namespace| {
             let begun = Instant::now();
             KvCluster::running(namespace, replicas, 300).await?;
-            println!("| {replicas} | {:.1} |", begun.elapsed().as_secs_f64());
+            let took = begun.elapsed();
+            println!("| {replicas} | {:.1} |", took.as_secs_f64());
+            assert!(replicas > 3 || took.as_secs() < 60, "{replicas} members: available after {took:?}");
             Ok(())
         })
         .await;
@@ -75,6 +77,7 @@ async fn step(cluster: &KvCluster<'_>, what: &str, change: impl AsyncFnOnce() ->
     let report = load.stop().await?;
     row(what, seconds, &report);
     assert_undisturbed(what, &report);
+    assert!(report.write_p99_millis < 1_000, "{what}: {report:?}");
     Ok(())
 }
 
