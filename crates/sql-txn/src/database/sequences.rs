@@ -52,6 +52,11 @@ impl Source {
         Self { id: sequence.id, storage: sequence.storage, series, cache: sequence.cache.max(1), committed }
     }
 
+    /// Returns whether the transaction has changed the series.
+    pub fn is_altered(self) -> bool {
+        self.series != self.committed.0
+    }
+
     /// Returns whether a catalog has the sequence as it was when the transaction began.
     fn is_in(self, catalog: &Catalog) -> bool {
         catalog.sequence(self.id).is_ok_and(|found| {

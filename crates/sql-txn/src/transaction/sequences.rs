@@ -151,6 +151,11 @@ impl Transaction {
         let is_first_of_statement = !self.drawn.stocks.contains_key(&source.storage);
         self.drawn.stock(source);
         let Some(tape) = self.drawn.values.get_mut(&source.storage) else { return Ok(None) };
+        // A new value would follow a `setval` that comes later in this transaction, and has already taken effect.
+        let Tape { values: settings, used } = &self.drawn.settings;
+        if settings[*used..].iter().any(|(storage, _)| *storage == source.storage) {
+            return Ok(tape.replay());
+        }
         // If nobody has drawn since, the old values are as good as new, and keeping them avoids a gap.
         if self.drawn.is_rest_unseen
             && is_first_of_statement
@@ -218,7 +223,7 @@ impl Transaction {
     }
 
     /// Sets a sequence, as `setval` does. That takes effect at once and no rollback undoes it, unless this transaction has
-    /// created or restarted the sequence.
+    /// created or altered the sequence.
     pub async fn set_value(
         &mut self,
         id: Oid,
@@ -236,11 +241,12 @@ impl Transaction {
         }
         lock(&cached.0).remove(&id);
         if let Some(source) = self.source(&sequence) {
-            let setting = Setting::new(source, value, is_called);
+            // A rollback must not leave a position that only suits the new options.
+            let setting = Setting::new(source, value, is_called).filter(|_| !source.is_altered());
             if let Some(setting) = setting.filter(|_| !planted(Mutant::SetvalWaitsForCommit)) {
                 return Box::pin(self.set_at_once(source, setting)).await;
             }
-            // No counter can stand before a value at the very end of `bigint`, so the sequence has to restart there.
+            // The sequence then restarts. So it does before a value at the very end of `bigint`, where no counter can stand.
             self.discard_sequence(sequence.storage)?;
         }
         (sequence.storage, sequence.first) = (self.new_ids(1).await?, value);

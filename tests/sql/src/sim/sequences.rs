@@ -79,6 +79,39 @@ fn setval_after_a_restart_is_rolled_back_with_it() {
 }
 
 #[test]
+fn setval_after_new_options_is_rolled_back_with_them() {
+    with_two_gateways(async |_, mut a, mut b| {
+        rows(&mut a, "CREATE SEQUENCE s START 99; SELECT nextval('s')").await;
+        for (alter, set, next) in [("MINVALUE -100", "-50", "100"), ("INCREMENT 10", "101, false", "101")] {
+            rows(&mut a, &format!("BEGIN; ALTER SEQUENCE s {alter}; SELECT setval('s', {set}); ROLLBACK"))
+                .await;
+            assert_eq!(rows(&mut b, NEXT).await, [next], "{alter}");
+        }
+        rows(&mut a, "BEGIN; ALTER SEQUENCE s INCREMENT 10; SELECT setval('s', 200); COMMIT").await;
+        assert_eq!(rows(&mut b, NEXT).await, ["210"]);
+    });
+}
+
+#[test]
+fn replay_does_not_draw_from_a_sequence_that_its_first_try_has_set_back() {
+    with_two_gateways(async |cluster, mut a, mut b| {
+        rows(
+            &mut a,
+            "CREATE SEQUENCE s START 50; CREATE TABLE t (id bigint); CREATE TABLE hot AS SELECT 0 n",
+        )
+        .await;
+        let slow = "INSERT INTO t VALUES (nextval('s')); SELECT setval('s', 1); UPDATE hot SET n = n + 1; \
+                    SELECT pg_sleep(1)";
+        let conflict = async {
+            cluster.clock.sleep(Duration::from_millis(500)).await;
+            rows(&mut b, "UPDATE hot SET n = n + 1").await;
+        };
+        join(rows(&mut a, slow), conflict).await;
+        assert_eq!(rows(&mut b, "SELECT id, n, nextval('s') FROM t, hot").await, ["50|2|2"]);
+    });
+}
+
+#[test]
 fn value_that_setval_has_named_as_the_next_survives_new_options() {
     with_two_gateways(async |cluster, mut a, mut b| {
         rows(&mut a, "CREATE SEQUENCE s INCREMENT 50").await;
