@@ -60,10 +60,8 @@ async fn check_boot(header: &Header, hello: &Hello, said: &str, book: &AddressBo
     if said.is_empty() || book.met_boot(node) == Some(boot) {
         return Ok(());
     }
-    // Version 0.1.0 does not report its nonce.
-    let is_another = |there: &NodeStatusResponse| {
-        there.disk_id == hello.from_disk && there.boot_nonce != 0 && there.boot_nonce != boot.nonce
-    };
+    let is_another =
+        |there: &NodeStatusResponse| there.disk_id == hello.from_disk && there.boot_nonce != boot.nonce;
     match ask(said, book).await.filter(is_another) {
         Some(_) => Err(Status::already_exists(format!(
             "node {node} runs at {said}, with the same disk as the process at another address that advertises this \
