@@ -10,7 +10,7 @@ use proto::v1::GivenUp;
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use rand::RngExt;
-use rand::rngs::StdRng;
+use rand::rngs::SmallRng;
 use sim::nodes::history::{Done, Outcome, timestamp};
 use store::command::request::{
     Attempt, Condition, Consistency, Operation, Query, Read, Request, RequestError, Response, Scan, Test,
@@ -30,10 +30,10 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(crate) struct Client {
     pub(crate) name: usize,
     pub(crate) nodes: Vec<KvClient<Channel>>,
-    pub(crate) random: StdRng,
+    pub(crate) random: SmallRng,
     pub(crate) shared: Arc<Shared>,
     /// Time limit for an attempt.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     /// Whether the client only reads.
     pub(crate) only_reads: bool,
     /// Bytes of padding in each value.
@@ -86,7 +86,7 @@ impl Client {
             };
             let node = self.random.random_range(0..self.nodes.len());
             let settles = matches!(asked, Request::Settle { .. });
-            let answer = timeout(self.patience, ask(&mut self.nodes[node], asked)).await;
+            let answer = timeout(self.timeout, ask(&mut self.nodes[node], asked)).await;
             match answer.unwrap_or(Err(Failure::Broken)) {
                 Ok(Response::Settled(Some(outcome))) => return Outcome::Answered(Response::Write(outcome)),
                 Ok(Response::Settled(None)) => return refused(request, maybe, Kind::GivenUp(GivenUp {})),

@@ -18,9 +18,9 @@ const CLIENTS: usize = 8;
 /// Number of clients that only read, and that wait long enough to get the answer of a node that was suspended.
 const PATIENT: usize = 2;
 /// Time limit for an attempt of a patient client.
-const PATIENCE: Duration = Duration::from_secs(6);
+const LONG_TIMEOUT: Duration = Duration::from_secs(6);
 /// Time limit for an attempt of any other client.
-const IMPATIENCE: Duration = Duration::from_millis(400);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// State shared by all clients.
 pub(crate) struct Shared {
@@ -88,7 +88,7 @@ impl Load {
     /// Writes `values` random values of `bytes` bytes each, to keys that no other client uses.
     pub async fn bulk(&mut self, cluster: &Cluster, values: usize, bytes: usize) {
         let mut client = client(CLIENTS, cluster, &self.shared, 0);
-        client.patience = PATIENCE;
+        client.timeout = LONG_TIMEOUT;
         for number in 0..values {
             let mut value = vec![0; bytes];
             client.random.fill(value.as_mut_slice());
@@ -103,7 +103,7 @@ impl Load {
     /// Puts a key with a TTL that outlasts the test.
     pub async fn lease(&mut self, cluster: &Cluster, key: &'static str) {
         let mut client = client(CLIENTS, cluster, &self.shared, 0);
-        client.patience = PATIENCE;
+        client.timeout = LONG_TIMEOUT;
         let ttl = Ttl::from_millis(3_600_000).unwrap();
         let operations = vec![Operation::PutWithTtl { key: key.into(), value: "leased".into(), ttl }];
         self.extra.push(client.ask(Request::Write(Write { operations, ..Write::default() })).await);
@@ -137,7 +137,7 @@ fn client(name: usize, cluster: &Cluster, shared: &Arc<Shared>, padding: usize) 
         nodes: cluster.nodes.iter().map(testing::NodeProcess::kv).collect(),
         random: rand::make_rng(),
         shared: Arc::clone(shared),
-        patience: if only_reads { PATIENCE } else { IMPATIENCE },
+        timeout: if only_reads { LONG_TIMEOUT } else { SHORT_TIMEOUT },
         only_reads,
         padding,
         state: State::default(),

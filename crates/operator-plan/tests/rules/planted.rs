@@ -61,7 +61,7 @@ const BY_SIMULATOR: [Mutant; 5] = [
 /// Returns the number of the first random case that fails, and the broken rule.
 fn found(mutant: Mutant) -> Option<(usize, String)> {
     let _planted = Planted::new(Some(mutant));
-    let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let rng = TestRng::deterministic_rng(RngAlgorithm::XorShift);
     let mut runner = TestRunner::new_with_rng(Config::default(), rng);
     (1..=CASES).find_map(|number| {
         let case = chance::case().new_tree(&mut runner).ok()?.current();

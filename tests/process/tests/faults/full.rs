@@ -11,6 +11,8 @@ use process_tests::{Load, refusal, say, verify};
 use proto::v1::error_detail::Kind;
 use proto::v1::kv_client::KvClient;
 use proto::v1::{DeleteRangeRequest, DeleteRequest, DiskReserve, PutRequest};
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use testing::{Cluster, Etcd, Filler, Options, SmallDisk, wait_until, wait_within};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
@@ -225,12 +227,15 @@ const SPACE_FREED: Duration = Duration::from_secs(240);
 
 /// Writes values of all sizes, overwriting some, until the cluster refuses them for lack of space.
 async fn fill(mut kv: KvClient<Channel>, writer: usize, round: u64) {
+    // Values that compress well would take long to fill the disk.
+    let mut noise = vec![0; 2 << 20];
+    SmallRng::seed_from_u64(writer as u64).fill_bytes(&mut noise);
+    let noise = Bytes::from(noise);
     for number in 0.. {
         let size = SIZES[number as usize % SIZES.len()];
         let key = format!("{writer}-{}", (number * 7 + round) % KEYS).into();
-        // Repeating a single byte would compress too well.
-        let value: Vec<u8> = (0..size as u64).map(|at| (at * (at + number + round) / 8) as u8).collect();
-        let put = PutRequest { key, value: value.into(), ..PutRequest::default() };
+        let value = noise.slice(number as usize % (1 << 20)..).slice(..size);
+        let put = PutRequest { key, value, ..PutRequest::default() };
         // Other errors, such as an overloaded node or a change of the leader, are temporary.
         if let Err(Some(Kind::DiskReserve(_))) = kv.put(put).await.map_err(|status| refusal(&status)) {
             return;
