@@ -1,4 +1,4 @@
-//! Several tasks increment a counter by compare-and-set. Usage: cargo run -p client --example counter [host:port]
+//! Several tasks increment a counter by compare-and-set. Usage: cargo run -p kvcluster --example counter [host:port]
 
 use kvcluster::{Client, Error, Test};
 

@@ -1,4 +1,4 @@
-//! Writes under a lock, and watches those writes. Usage: cargo run -p client --example lock [host:port]
+//! Writes under a lock, and watches those writes. Usage: cargo run -p kvcluster --example lock [host:port]
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Shows the most important calls. Usage: cargo run -p client --example quickstart [host:port]
+//! Shows the most important calls. Usage: cargo run -p kvcluster --example quickstart [host:port]
 
 use futures_util::{TryStreamExt, pin_mut};
 use kvcluster::{Client, Consistency, Error, Scan, Test, Write};

@@ -412,7 +412,7 @@ mutants::mutants! {
     SpreadIgnoresRule,
     /// A leadership returns to its region as soon as a node there is fit.
     ReturnsAtOnce,
-    /// Spare timestamps stay after a later block was used.
+    /// Prefetched timestamps stay after a later block was used.
     PrefetchedBelowRead,
     /// A leader takes prefetched timestamps that were asked for before its leadership.
     PrefetchedBeforeOffice,

@@ -27,7 +27,7 @@ use crate::stream::Stream;
 use crate::{HTTP_2, provider};
 
 /// How long a caller may take until its connection is secure.
-const PATIENCE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a refused caller may go on sending, and how many bytes.
 const LINGER: (Duration, u64) = (Duration::from_secs(1), 64 << 10);
 /// The first byte of a TLS connection: a record of the handshake (RFC 8446, section 5.1). HTTP/2 begins with `P`.
@@ -252,7 +252,7 @@ impl Acceptor {
     /// # Errors
     /// The certificate of the caller is not trusted, or the caller was too slow.
     pub async fn accept(&self, socket: TcpStream) -> io::Result<Stream> {
-        timeout(PATIENCE, Self::shake_hands(&self.config, socket)).await?
+        timeout(HANDSHAKE_TIMEOUT, Self::shake_hands(&self.config, socket)).await?
     }
 
     /// Like [`Acceptor::accept`], on a port that also serves HTTP/1.1.
@@ -260,7 +260,7 @@ impl Acceptor {
     /// # Errors
     /// The same as there.
     pub async fn accept_with_http1(&self, socket: TcpStream) -> io::Result<Stream> {
-        timeout(PATIENCE, Self::shake_hands(&self.with_http1, socket)).await?
+        timeout(HANDSHAKE_TIMEOUT, Self::shake_hands(&self.with_http1, socket)).await?
     }
 
     async fn shake_hands(config: &Arc<ServerConfig>, socket: TcpStream) -> io::Result<Stream> {

@@ -93,10 +93,10 @@ impl Opener {
     /// Tries one node after another until one sends a first response, or until the deadline if there is one.
     async fn open(&mut self, deadline: Option<Instant>) -> Result<(Responses, WatchResponse), Error> {
         let left = || deadline.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
-        let mut patience = self.client.core.attempt_timeout();
+        let mut allowed = self.client.core.attempt_timeout();
         let (mut reason, mut upgrade_deadline) = (Error::DeadlineExceeded, None);
         loop {
-            match timeout(patience.min(left()), self.attempt()).await {
+            match timeout(allowed.min(left()), self.attempt()).await {
                 Ok(Ok(opened)) => return Ok(opened),
                 // A new cluster takes a moment to learn that all its members know watches.
                 Ok(Err(error @ Error::NeedsUpgrade { .. }))
@@ -107,7 +107,7 @@ impl Opener {
                 Ok(Err(error)) if error.unavailable() => reason = error,
                 Ok(Err(error)) => return Err(error),
                 // The response may just take longer, if the watch has much to catch up on.
-                Err(_) => patience = patience.max((patience * 2).min(SILENCE)),
+                Err(_) => allowed = allowed.max((allowed * 2).min(SILENCE)),
             }
             let Some(pause) = self.failed(&reason, left()) else { return Err(reason) };
             sleep(pause).await;

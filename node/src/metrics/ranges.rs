@@ -37,7 +37,7 @@ pub(super) fn write(page: &mut Page<'_>, status: &NodeStatus) -> fmt::Result {
             counters.timestamp_requests,
         ),
         ("clock_timeouts", "Requests for timestamps that got no answer in time", counters.timestamp_timeouts),
-        ("local_writes", "Writes that took a spare timestamp", counters.local_writes),
+        ("local_writes", "Writes that took a prefetched timestamp", counters.local_writes),
     ];
     events
         .into_iter()

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Patience limits each wait for something that must happen.
-const Patience = time.Minute
+// Timeout limits each wait for something that must happen.
+const Timeout = time.Minute
 
 // Node describes one kv-node, which can be started again after it has ended.
 type Node struct {
@@ -116,7 +116,7 @@ func (n *Node) AwaitReads() error {
 
 // await repeats an attempt until it succeeds, for as long as the process runs.
 func (n *Node) await(attempt func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	for {
 		err := attempt(ctx)
@@ -157,6 +157,6 @@ func Dial(address string, tls credentials.TransportCredentials) (*grpc.ClientCon
 	}
 	soon := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: time.Second}
 	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(tls),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: Patience}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: Timeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
 }

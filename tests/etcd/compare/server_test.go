@@ -79,7 +79,7 @@ func startEtcd(t *testing.T) server {
 		_ = etcd.Wait()
 	})
 	s := dial(t, address)
-	ctx, cancel := context.WithTimeout(t.Context(), cluster.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), cluster.Timeout)
 	defer cancel()
 	_, err := pb.NewKVClient(s.connection).Range(ctx, &pb.RangeRequest{Key: []byte("ready")}, grpc.WaitForReady(true))
 	require.NoError(t, err)
@@ -88,7 +88,7 @@ func startEtcd(t *testing.T) server {
 
 // grpc returns the response, or the code and text of the error. The responses of a stream are merged.
 func (s server) grpc(t *testing.T, c call) (proto.Message, string) {
-	ctx, cancel := context.WithTimeout(t.Context(), cluster.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), cluster.Timeout)
 	defer cancel()
 	stream, err := s.connection.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, c.method)
 	require.NoError(t, err)
@@ -111,7 +111,7 @@ func (s server) grpc(t *testing.T, c call) (proto.Message, string) {
 func (s server) json(t *testing.T, c call, spelling protojson.MarshalOptions) (proto.Message, string) {
 	request, err := spelling.Marshal(c.request)
 	require.NoError(t, err)
-	client := http.Client{Timeout: cluster.Patience}
+	client := http.Client{Timeout: cluster.Timeout}
 	answer, err := client.Post("http://"+s.address+"/v3/"+c.path, "application/json", bytes.NewReader(request))
 	require.NoError(t, err)
 	defer answer.Body.Close()

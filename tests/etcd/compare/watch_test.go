@@ -65,7 +65,7 @@ func (s *stream) receive(ctx context.Context) {
 
 // await records responses up to the one that is wanted. Meanwhile it repeats a request, unless that is nil.
 func (s *stream) await(repeated *pb.WatchRequest, wanted func(*pb.WatchResponse) bool) *pb.WatchResponse {
-	deadline := time.After(cluster.Patience)
+	deadline := time.After(cluster.Timeout)
 	for {
 		select {
 		case response, open := <-s.responses:

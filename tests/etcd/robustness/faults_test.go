@@ -34,7 +34,7 @@ type fault func(stage)
 
 // leader returns the index of a node that takes itself for the leader.
 func (s stage) leader() int {
-	ctx, cancel := context.WithTimeout(s.Context(), cluster.Patience)
+	ctx, cancel := context.WithTimeout(s.Context(), cluster.Timeout)
 	defer cancel()
 	for i := 0; ; i = (i + 1) % len(s.nodes) {
 		connection, err := cluster.Dial(s.nodes[i].Etcd, nil)
@@ -105,7 +105,7 @@ func missesCut(s stage) {
 	sender, behind := s.nodes[1], s.nodes[2]
 	require.NoError(s, cluster.Admin(s.nodes.Peers(), "transfer", "2"))
 	require.NoError(s, behind.Stop(syscall.SIGKILL))
-	last, deadline := s.metric(sender, "kvcluster_raft_last_index"), time.Now().Add(cluster.Patience)
+	last, deadline := s.metric(sender, "kvcluster_raft_last_index"), time.Now().Add(cluster.Timeout)
 	for s.metric(sender, "kvcluster_raft_base_index") <= last {
 		require.True(s, time.Now().Before(deadline), "the log is not cut")
 		time.Sleep(100 * time.Millisecond)

@@ -83,7 +83,7 @@ func run(t *testing.T, s scenario) []entry {
 
 // record returns what the clients saw, and the last revision, which the watches on all nodes have reached.
 func record(on stage, s scenario) ([]report.ClientReport, int64) {
-	ctx, cancel := context.WithTimeout(on.Context(), s.atLeast+5*cluster.Patience)
+	ctx, cancel := context.WithTimeout(on.Context(), s.atLeast+5*cluster.Timeout)
 	defer cancel()
 	endpoints, quiet := on.nodes.Endpoints(), zap.NewNop()
 	clients := client.NewSet(identity.NewIDProvider(), time.Now())
@@ -131,7 +131,7 @@ func record(on stage, s scenario) ([]report.ClientReport, int64) {
 	select {
 	case err := <-watched:
 		require.NoError(on, err)
-	case <-time.After(cluster.Patience):
+	case <-time.After(cluster.Timeout):
 		on.Fatalf("not all watches have reached revision %d", put.Header.Revision)
 	}
 	return clients.Reports(), put.Header.Revision

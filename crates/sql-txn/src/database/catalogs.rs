@@ -27,14 +27,14 @@ const VERSION: Bytes = Bytes::from_static(keys::VERSION);
 
 /// The version of the catalog at a timestamp.
 #[derive(Clone, Copy)]
-pub(crate) struct Sighting {
+pub(crate) struct Observation {
     pub version: u64,
     pub timestamp: u64,
 }
 
 /// A linearizable read of the version, which all sessions share that ask before it is sent.
 struct Probe {
-    response: Shared<BoxFuture<'static, Result<Sighting>>>,
+    response: Shared<BoxFuture<'static, Result<Observation>>>,
     is_sent: Arc<AtomicBool>,
 }
 
@@ -104,10 +104,10 @@ impl Catalogs {
     }
 
     /// Notes that a version was the present one at a timestamp.
-    pub fn saw(&self, sighting: Sighting) {
+    pub fn saw(&self, observation: Observation) {
         let mut cached = lock(&self.cached);
-        if cached.catalog.version() == sighting.version {
-            cached.until = cached.until.max(sighting.timestamp);
+        if cached.catalog.version() == observation.version {
+            cached.until = cached.until.max(observation.timestamp);
         }
     }
 
@@ -123,13 +123,13 @@ impl Catalogs {
     }
 
     /// Returns the version at a fresh timestamp.
-    pub async fn probe(&self) -> Result<Sighting> {
-        let sighting = self.join_probe().await?;
-        self.saw(sighting);
-        Ok(sighting)
+    pub async fn probe(&self) -> Result<Observation> {
+        let observation = self.join_probe().await?;
+        self.saw(observation);
+        Ok(observation)
     }
 
-    fn join_probe(&self) -> Shared<BoxFuture<'static, Result<Sighting>>> {
+    fn join_probe(&self) -> Shared<BoxFuture<'static, Result<Observation>>> {
         let mut probe = lock(&self.probe);
         if let Some(Probe { response, is_sent }) = &*probe
             && (!is_sent.load(SeqCst) || planted(Mutant::SharesEarlierProbe) && response.peek().is_none())
@@ -144,7 +144,7 @@ impl Catalogs {
             sending.store(true, SeqCst);
             let (version, moment) = read_version(&*store, None).await?;
             barrier.fetch_max(moment.barrier, Relaxed);
-            Ok(Sighting { version, timestamp: moment.timestamp })
+            Ok(Observation { version, timestamp: moment.timestamp })
         };
         probe.insert(Probe { response: response.boxed().shared(), is_sent }).response.clone()
     }
@@ -156,8 +156,8 @@ impl Catalogs {
         version: u64,
         read: impl Future<Output = Result<T>>,
         moment: impl Fn(&T) -> Moment,
-    ) -> Result<(T, Option<Sighting>)> {
-        let (result, sighting) = if self.is_settled(version) {
+    ) -> Result<(T, Option<Observation>)> {
+        let (result, observation) = if self.is_settled(version) {
             (read.await?, None)
         } else {
             // The box keeps this rare case from making the future of every read larger.
@@ -165,24 +165,24 @@ impl Catalogs {
         };
         let Moment { timestamp, barrier } = moment(&result);
         if vouches(barrier, version) || planted(Mutant::ReadIgnoresBarrier) {
-            self.saw(Sighting { version, timestamp });
+            self.saw(Observation { version, timestamp });
         }
-        Ok((result, sighting))
+        Ok((result, observation))
     }
 
     async fn beside_probe<T>(
         &self,
         read: impl Future<Output = Result<T>>,
         timestamp: impl Fn(&T) -> u64,
-    ) -> Result<(T, Option<Sighting>)> {
+    ) -> Result<(T, Option<Observation>)> {
         let until = lock(&self.cached).until;
-        let (result, sighting) = if self.is_quiet.load(Relaxed) {
+        let (result, observation) = if self.is_quiet.load(Relaxed) {
             (read.await?, None)
         } else {
-            try_join(read, self.probe().map(|sighting| sighting.map(Some))).await?
+            try_join(read, self.probe().map(|observation| observation.map(Some))).await?
         };
         self.is_quiet.store(timestamp(&result) <= until, Relaxed);
-        Ok((result, sighting))
+        Ok((result, observation))
     }
 
     /// Returns the catalog of a snapshot. That is usually the one that was `picked` before the snapshot was taken.
@@ -197,7 +197,7 @@ impl Catalogs {
         }
         Box::pin(async {
             let (version, _) = read_version(&*self.store, Some(snapshot)).await?;
-            self.load(Sighting { version, timestamp: snapshot }).await
+            self.load(Observation { version, timestamp: snapshot }).await
         })
         .await
     }
@@ -208,7 +208,7 @@ impl Catalogs {
     }
 
     /// Returns the catalog whose version was seen, from the cache or from the store.
-    pub async fn load(&self, Sighting { version, timestamp }: Sighting) -> Result<Arc<Catalog>> {
+    pub async fn load(&self, Observation { version, timestamp }: Observation) -> Result<Arc<Catalog>> {
         let cached = || Some(self.cached()).filter(|cached| cached.version() == version);
         if let Some(catalog) = cached() {
             return Ok(catalog);

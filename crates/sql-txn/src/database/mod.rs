@@ -28,7 +28,7 @@ use sql_types::{Budget, Error, Oid, Result};
 
 use crate::{Hold, Limits, Priority, Read, Store, Transaction, lock};
 use catalogs::Catalogs;
-pub(crate) use catalogs::{Sighting, version_changes, version_is, version_value};
+pub(crate) use catalogs::{Observation, version_changes, version_is, version_value};
 use counters::Block;
 use groups::Group;
 pub(crate) use groups::Slot;

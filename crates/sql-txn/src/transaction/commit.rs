@@ -7,7 +7,7 @@ use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
 use super::{Attempt, Mark, Transaction};
-use crate::database::{Sighting, version_changes, version_is};
+use crate::database::{Observation, version_changes, version_is};
 use crate::mutant::{Mutant, planted};
 use crate::{Condition, Priority, Span, Write, conflict, too_large};
 
@@ -63,7 +63,7 @@ impl Transaction {
                 catalog.set_version(next);
                 database.catalogs().install(Arc::new(catalog), timestamp);
             }
-            None => database.catalogs().saw(Sighting { version, timestamp }),
+            None => database.catalogs().saw(Observation { version, timestamp }),
         }
         // The write has ended the claims in its ranges.
         let Attempt { reads, writes, .. } = &self.this;
@@ -161,8 +161,8 @@ impl Transaction {
         let (snapshot, mut base) = match claimed {
             Some(snapshot) => (snapshot, catalogs.at(snapshot, &picked).await?),
             None => {
-                let sighting = catalogs.probe().await?;
-                (sighting.timestamp, catalogs.load(sighting).await?)
+                let observation = catalogs.probe().await?;
+                (observation.timestamp, catalogs.load(observation).await?)
             }
         };
         if planted(Mutant::OldSnapshotUsesNewestCatalog) {

@@ -233,13 +233,13 @@ impl Transaction {
         if at.is_some() {
             return Ok(read.await?.value);
         }
-        let (read, sighting) =
+        let (read, observation) =
             self.database.catalogs().first_read(self.this.base.version(), read, |read| read.moment).await?;
         // The probe may have overtaken the read. Its timestamp is as fresh, and will do if the value was there by then.
         let was_there = |timestamp: &u64| {
             read.written.is_some_and(|written| written <= *timestamp) || planted(Mutant::SnapshotPrecedesRead)
         };
-        let earlier = sighting.map(|sighting| sighting.timestamp).filter(was_there);
+        let earlier = observation.map(|observation| observation.timestamp).filter(was_there);
         self.adopt(earlier.into_iter().fold(read.moment.timestamp, u64::min)).await?;
         Ok(read.value)
     }

@@ -11,7 +11,8 @@ use crate::command::layout::{Layout, span_of};
 /// With more prefixes than this, all keys count as local.
 const MAX_PREFIXES: usize = 1_024;
 
-/// The prefixes of all local rules that a node has seen. None is forgotten, because spare timestamps outlast their rule.
+/// The prefixes of all local rules that a node has seen. None is forgotten, because prefetched timestamps outlast
+/// their rule.
 /// Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct LocalKeys {

@@ -25,7 +25,7 @@ const TOGETHER: usize = 100;
 /// Concurrent writes.
 const OPENERS: usize = 8;
 /// Time limit for the retries of a request.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Writes all accounts, and waits until the cluster accepts transactions.
 pub async fn open(bed: &mut Bed) -> Result<(), BenchError> {
@@ -46,8 +46,8 @@ pub async fn open(bed: &mut Bed) -> Result<(), BenchError> {
 async fn insist<T>(what: &str, call: impl AsyncFn() -> Result<T, Failure>) -> Result<(), BenchError> {
     let start = Instant::now();
     while let Err(kind) = call().await {
-        if start.elapsed() > PATIENCE {
-            return Err(too_slow(what, PATIENCE, &format!(": {kind}")));
+        if start.elapsed() > TIMEOUT {
+            return Err(too_slow(what, TIMEOUT, &format!(": {kind}")));
         }
         tokio::time::sleep(POLL).await;
     }

@@ -116,7 +116,7 @@ pub(super) async fn status(address: &str, tls: Option<&Arc<tls::Client>>) -> Opt
     Some(Status { node, leader: reply.leader, term: reply.raft_term, ready: reply.leader != 0 })
 }
 
-// The crate etcd-api has only what a node serves, so it lacks these two.
+// The crate etcd-proto has only what a node serves, so it lacks these two.
 #[derive(Message)]
 struct MoveLeaderRequest {
     #[prost(uint64, tag = "1")]

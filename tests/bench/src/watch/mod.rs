@@ -36,7 +36,7 @@ const CLIENTS: usize = 64;
 /// The connections that carry the puts.
 const CONNECTIONS: usize = 4;
 /// Time limit for anything that a row waits for.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Settings of the `watch` command.
 #[derive(Debug, Args)]
@@ -125,5 +125,5 @@ async fn write(cluster: &Cluster, pairs: Vec<(Bytes, Bytes)>) -> Result<u64, Ben
 
 /// Gives `work` a time limit. `what` is a clause such as "the lease did not end".
 async fn in_time<T>(what: &str, work: impl Future<Output = Result<T, BenchError>>) -> Result<T, BenchError> {
-    tokio::time::timeout(PATIENCE, work).await.map_err(|_| too_slow(what, PATIENCE, ""))?
+    tokio::time::timeout(TIMEOUT, work).await.map_err(|_| too_slow(what, TIMEOUT, ""))?
 }

@@ -8,7 +8,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 /// Time limit for a command, longer than any `--timeout` that the tests pass.
-const PATIENCE: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The error of a command.
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +30,7 @@ pub enum CommandError {
         message: String,
     },
     /// The command did not finish in time.
-    #[error("{command}: not finished after {} s", PATIENCE.as_secs())]
+    #[error("{command}: not finished after {} s", TIMEOUT.as_secs())]
     Late {
         /// The command line.
         command: String,
@@ -76,7 +76,7 @@ pub(crate) async fn run(program: &str, arguments: &[&str], input: &str) -> Resul
         // A command that does not read its input may exit before all of it is written.
         stdin.write_all(input.as_bytes()).await.or_else(ended_early).map_err(not_run)?;
     }
-    let output = timeout(PATIENCE, child.wait_with_output())
+    let output = timeout(TIMEOUT, child.wait_with_output())
         .await
         .map_err(|_| CommandError::Late { command: command() })?
         .map_err(not_run)?;

@@ -11,7 +11,7 @@ use super::namespace::Namespace;
 use crate::load::Report;
 
 /// Time limit for further writes, apart from the time that they take at `SLOWEST`.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Minimum number of writes per second that is expected of a load.
 const SLOWEST: u64 = 100;
 
@@ -109,10 +109,10 @@ impl<'a> LoadPod<'a> {
     /// Fails after one minute plus one second per 100 writes, or if the log cannot be read.
     pub async fn more(&self, writes: u64) -> Result<(), CommandError> {
         let wanted = self.written().await? + writes;
-        let (begun, patience) = (Instant::now(), PATIENCE + Duration::from_secs(writes / SLOWEST));
+        let (begun, allowed) = (Instant::now(), TIMEOUT + Duration::from_secs(writes / SLOWEST));
         while self.written().await? < wanted {
-            if begun.elapsed() > patience {
-                let message = format!("did not reach {wanted} writes within {} s", patience.as_secs());
+            if begun.elapsed() > allowed {
+                let message = format!("did not reach {wanted} writes within {} s", allowed.as_secs());
                 return Err(CommandError::Failed { command: format!("pod {}", self.name), message });
             }
             // kv-load reports its progress once a second, and kubectl cannot wait for a log line.

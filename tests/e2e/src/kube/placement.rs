@@ -9,7 +9,7 @@ use super::command::CommandError;
 use super::kv_cluster::KvCluster;
 
 /// Time limit for the moves of one change.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 /// kubectl cannot wait for the output of a command.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -75,9 +75,9 @@ impl Placement {
             if let Some(found) = found.filter(|found| found.is_at_rest() && wanted(found)) {
                 return Ok(found);
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 let printed = printed.unwrap_or_else(|error| error.to_string());
-                let message = format!("not within {} s:\n{printed}", PATIENCE.as_secs());
+                let message = format!("not within {} s:\n{printed}", TIMEOUT.as_secs());
                 return Err(CommandError::Failed { command: what.to_owned(), message });
             }
             sleep(PAUSE).await;

@@ -96,7 +96,7 @@ func bootstrap(node *cluster.Node) error {
 	if peers[0] != node.Peer {
 		return nil
 	}
-	deadline := time.Now().Add(cluster.Patience)
+	deadline := time.Now().Add(cluster.Timeout)
 	for _, peer := range peers {
 		connection, err := net.Dial("tcp", peer)
 		for ; err != nil; connection, err = net.Dial("tcp", peer) {

@@ -177,7 +177,7 @@ marks! {
     StepTwice => "transactions: control message duplicated",
     LeaderStruck => "transactions: leader crashed or cut off during a commit",
     RegionLost => "regions: a region was cut off or crashed",
-    LocalWrite => "regions: a write took a spare timestamp",
+    LocalWrite => "regions: a write took a prefetched timestamp",
     EtcdChangedTwice => "etcd: key changed twice in one revision",
     EtcdExpired => "etcd: lease with several keys expired",
     EtcdAged => "etcd: compacted by age",

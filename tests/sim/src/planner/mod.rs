@@ -1,5 +1,5 @@
 //! Simulation of clusters under the planner. Whole nodes are the pods of a model of Kubernetes, and two operators
-//! manage them. The decisions of the operators come from the crate `planner` as shipped. This module adds a Kubernetes
+//! manage them. The decisions of the operators come from the crate `operator-plan` as shipped. This module adds a Kubernetes
 //! that fails, and whose lists are outdated.
 //!
 //! ```text

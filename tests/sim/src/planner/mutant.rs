@@ -2,7 +2,7 @@
 
 use operator_plan::mutant::Mutant;
 
-/// Bugs that only show up in a whole cluster, and a selection of the others. The tests of the crate `planner` find
+/// Bugs that only show up in a whole cluster, and a selection of the others. The tests of the crate `operator-plan` find
 /// every bug that breaks a plan or a single rule.
 pub const ALL: [Mutant; 24] = [
     Mutant::OldMemberList,

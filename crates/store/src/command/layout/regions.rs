@@ -24,7 +24,7 @@ const MAX_NAME: usize = 63;
 pub struct Rule {
     /// Where their copies are.
     pub places: Places,
-    /// Whether writes to them may take spare timestamps.
+    /// Whether writes to them may take prefetched timestamps.
     pub is_local: bool,
 }
 

@@ -51,7 +51,7 @@ impl<V: View> View for SkippingView<V> {
     }
 }
 
-/// A position in a [`GapView`].
+/// A position in a [`SkippingView`].
 pub struct SkippingCursor<'a, C> {
     cursor: C,
     /// `None` if this is no scan.
