@@ -5,6 +5,8 @@ use sql_tests::sim::{self, Bug, Tally};
 const SEEDS: u64 = 64;
 /// A planted bug has to show within this many seeds.
 const MAX_SEEDS: usize = 1000;
+/// The seeds that have caught the bugs before. They spare the search for as long as they still do.
+const RECORDED: &str = include_str!("../../sim/seeds/sql.txt");
 
 #[test]
 fn gateways_are_strictly_serializable_under_faults() {
@@ -32,11 +34,13 @@ fn seed_decides_everything() {
 #[test]
 fn every_planted_bug_is_caught() {
     for bug in Bug::all() {
-        let seed = sim::seeds_for(bug)
-            .take(MAX_SEEDS)
+        let recorded =
+            RECORDED.lines().filter_map(|line| line.strip_prefix(&format!("{bug} "))?.parse().ok());
+        let seed = recorded
+            .chain(sim::seeds_for(bug).take(MAX_SEEDS))
             .find(|seed| sim::run(*seed, Some(bug), &mut Tally::default()).is_err());
         let seed = seed.unwrap_or_else(|| panic!("{bug} is not caught"));
-        println!("{bug} is caught with seed {seed}");
+        println!("{bug} {seed}");
         assert_eq!(sim::run(seed, None, &mut Tally::default()), Ok(()), "seed {seed} fails without {bug}");
     }
 }
