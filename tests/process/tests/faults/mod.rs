@@ -1,4 +1,4 @@
-//! Injects faults into real nodes under load. Only one test runs at a time, since each needs the whole machine.
+//! Injects faults into real nodes under load. `.config/nextest.toml` says which of these tests may overlap.
 
 pub mod bank;
 mod disk;
@@ -30,7 +30,7 @@ const SYNC_ERROR: Option<i32> = Some(71);
 
 static MACHINE: Mutex<()> = Mutex::const_new(());
 
-/// Waits until no other test is running.
+/// Waits until no other test of this process is running, for `cargo test`, which would start one for each core.
 pub async fn alone() -> MutexGuard<'static, ()> {
     MACHINE.lock().await
 }
