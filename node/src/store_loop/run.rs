@@ -45,7 +45,7 @@ pub trait Outbound: Send {
     fn send(&mut self, envelopes: Vec<NodeEnvelope>);
 
     /// Requests a piece of a snapshot from a node. The response goes to
-    /// [`Handle::chunk_response`](crate::store_loop::Handle::chunk_reply). Requests that fail or do not fit into the
+    /// [`Handle::chunk_response`](crate::store_loop::Handle::chunk_response). Requests that fail or do not fit into the
     /// queue are dropped, and repeated later.
     fn fetch(&mut self, from: NodeId, request: ChunkRequest);
 }
