@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".kvcluster.v1.ErrorDetail.denied")
         .boxed(".kvcluster.v1.ErrorDetail.spans_ranges")
         .boxed(".kvcluster.v1.ErrorDetail.locked")
+        .boxed(".kvcluster.v1.ErrorDetail.locked_by")
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

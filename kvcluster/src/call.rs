@@ -350,6 +350,8 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::Claim(_)
         | Request::ReleaseClaims(_)
         | Request::RaiseBarrier(_)
+        | Request::Stage(_)
+        | Request::Resolve(_)
         | Request::Etcd(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,

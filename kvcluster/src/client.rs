@@ -446,7 +446,7 @@ impl Client {
 
 /// Repeats a call while the cluster version does not allow it. A new cluster takes a moment to learn what all its
 /// members know.
-async fn once_upgraded<F>(deadline: Instant, call: impl Fn() -> F) -> Result<Response, Error>
+pub(crate) async fn once_upgraded<F>(deadline: Instant, call: impl Fn() -> F) -> Result<Response, Error>
 where
     F: Future<Output = Result<Response, Error>>,
 {

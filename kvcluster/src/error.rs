@@ -9,6 +9,7 @@ use proto::v1::error_detail::Kind;
 use thiserror::Error;
 
 use crate::settle::Unsettled;
+use crate::stage::Owner;
 
 fn listed(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
@@ -118,6 +119,16 @@ pub enum Error {
         /// Reads at this timestamp or before pass the lock.
         readable_at: u64,
     },
+    /// A transaction of SQL has staged a lock that is in the way. The client does not retry this, because the lock may
+    /// stay for long. It ends when the owner's record changes.
+    #[error(
+        "a key is locked by the open transaction with the record \"{}\": retry once that has ended",
+        owner.record.escape_ascii()
+    )]
+    LockedBy {
+        /// The transaction.
+        owner: Owner,
+    },
     /// The cluster, or the range of the key, had no leader until the deadline.
     #[error(
         "there is no leader: is a majority of the nodes running and connected? If their disks are gone, see \
@@ -196,6 +207,7 @@ impl Error {
             self,
             Error::Busy { .. }
                 | Error::Locked { .. }
+                | Error::LockedBy { .. }
                 | Error::NoLeader
                 | Error::NotLeader { .. }
                 | Error::Unavailable { .. }
@@ -218,7 +230,7 @@ impl Error {
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {
-        let ErrorDetail { message, kind, denied, spans_ranges, locked } = detail;
+        let ErrorDetail { message, kind, denied, spans_ranges, locked, locked_by } = detail;
         if denied.is_some() {
             return Error::Denied { message };
         }
@@ -227,6 +239,9 @@ impl Error {
         }
         if let Some(locked) = locked {
             return Error::Locked { key: locked.key, range: locked.range, readable_at: locked.readable_at };
+        }
+        if let Some(owner) = locked_by {
+            return Error::LockedBy { owner: Owner { record: owner.record, opened: owner.opened } };
         }
         match kind {
             Some(Kind::NotLeader(other)) => {

@@ -52,6 +52,8 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::Claim(claim) => &claim.key,
         Request::ReleaseClaims(release) => &release.key,
         Request::Write(write) => write.anchor()?,
+        Request::Stage(stage) => stage.first_key()?,
+        Request::Resolve(resolve) => &resolve.start,
         Request::Begin(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)

@@ -40,6 +40,13 @@ pub mod v1 {
         }
     }
 
+    impl StageRequest {
+        /// Returns the key whose range serves the request.
+        pub fn first_key(&self) -> Option<&prost::bytes::Bytes> {
+            self.keys.first().map(|staged| &staged.key).or(self.spans.first().map(|span| &span.start))
+        }
+    }
+
     impl WriteRequest {
         /// Returns the key whose range serves the write: the lowest one that it changes, or else that it tests.
         pub fn anchor(&self) -> Option<&prost::bytes::Bytes> {

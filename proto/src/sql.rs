@@ -21,6 +21,12 @@ pub fn writable_ranges(start: Bytes, end: Bytes) -> Vec<(Bytes, Bytes)> {
     if is_reached_by(&start, &end) { without_sql(start, end) } else { vec![(start, end)] }
 }
 
+/// Returns whether a range includes only keys of SQL.
+#[must_use]
+pub fn covers(start: &[u8], end: &[u8]) -> bool {
+    start >= PREFIX && !end.is_empty() && end <= END
+}
+
 /// Returns whether a range includes any key of SQL.
 #[must_use]
 pub fn overlaps(start: &[u8], end: &[u8]) -> bool {

@@ -24,7 +24,8 @@ impl Audience {
                 "kvcluster.v1.Kv",
                 "Get" | "Put" | "ConditionalPut" | "Delete" | "DeleteRange" | "Scan" | "Write"
                 | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Begin" | "Claim"
-                | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "RaiseBarrier" | "Batch",
+                | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "RaiseBarrier" | "Stage" | "Resolve"
+                | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
             ("etcdserverpb.KV", "Range" | "RangeStream" | "Put" | "DeleteRange" | "Txn" | "Compact")

@@ -1,6 +1,7 @@
 //! The rights that requests need.
 
 use proto::admin::v1::Verb;
+use proto::v1::LockOwner;
 use proto::v1::batch_item::Request;
 use proto::v1::condition::Test;
 use proto::v1::operation::Kind;
@@ -55,6 +56,11 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
     let condition = |key: &[u8], end: Option<&[u8]>| {
         if planted(Mutant::ConditionUnchecked) { Ok(()) } else { check(on_keys(Verb::Read, key, end)) }
     };
+    // A check shows something about its key, and even a shared lock keeps writers out.
+    let lock = |key: &[u8], end: Option<&[u8]>| {
+        [Verb::Write, Verb::Read].into_iter().try_for_each(|verb| check(on_keys(verb, key, end)))
+    };
+    let record = |owner: &Option<LockOwner>| lock(owner.as_ref().map_or(&[][..], |of| &of.record), None);
     match request {
         Request::Get(get) => check(Need::Key(Verb::Read, &get.key)),
         Request::Scan(scan) => check(Need::Range(Verb::Read, &scan.start, &scan.end)),
@@ -91,6 +97,14 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
             check(SESSION)
         }
         Request::RaiseBarrier(_) => check(Need::Key(Verb::Write, SQL_VERSION)),
+        Request::Stage(stage) => {
+            stage.keys.iter().try_for_each(|staged| lock(&staged.key, None))?;
+            stage.spans.iter().try_for_each(|span| lock(&span.start, Some(&span.end)))?;
+            record(&stage.owner)
+        }
+        Request::Resolve(resolve) => {
+            lock(&resolve.start, Some(&resolve.end)).and_then(|()| record(&resolve.owner))
+        }
         Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
         // Its keys are checked once it is decoded.
         Request::Etcd(_) => check(Need::ETCD),

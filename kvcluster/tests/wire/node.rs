@@ -322,6 +322,12 @@ impl Kv for Node {
     ) -> Result<Response<RaiseBarrierResponse>, Status> {
         unary()
     }
+    async fn stage(&self, _: Request<StageRequest>) -> Result<Response<StageResponse>, Status> {
+        unary()
+    }
+    async fn resolve(&self, _: Request<ResolveRequest>) -> Result<Response<ResolveResponse>, Status> {
+        unary()
+    }
     async fn settle(&self, _: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {
         unary()
     }

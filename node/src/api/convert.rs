@@ -174,6 +174,10 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             Request::RaiseBarrier(raise.barrier)
         }
+        ProtoRequest::Stage(_) | ProtoRequest::Resolve(_) => {
+            let (needed, present) = (store::types::ClusterVersion(13), store::types::ClusterVersion::NEWEST);
+            return Err(crate::errors::detail(&RequestError::NeedsUpgrade { needed, present }, |_| None));
+        }
         ProtoRequest::Etcd(command) => Request::Etcd(Box::new(wire::unpack(&command)?)),
         ProtoRequest::Settle(settle) => {
             no_keyspace(&settle.keyspace)?;
@@ -389,6 +393,8 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::KeepAlive
         | Method::EtcdCommand
         | Method::EtcdRead
+        | Method::Stage
+        | Method::Resolve
         | Method::RaiseBarrier => return None,
     })
 }

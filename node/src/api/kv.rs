@@ -69,7 +69,7 @@ impl KvMethod {
             name => unary!(
                 name,
                 Get Put ConditionalPut Delete DeleteRange Scan Write Begin Claim ReleaseClaims Changes KeepAlive
-                OpenSession Settle CloseSession Hold ReleaseHold RaiseBarrier
+                OpenSession Settle CloseSession Hold ReleaseHold RaiseBarrier Stage Resolve
             )
             .map(Self::Unary),
         }

@@ -23,6 +23,8 @@ pub(crate) enum Method {
     Changes,
     KeepAlive,
     RaiseBarrier,
+    Stage,
+    Resolve,
     EtcdCommand,
     /// Only for metrics: these are served without an executor.
     EtcdRead,
@@ -30,7 +32,7 @@ pub(crate) enum Method {
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 20] = [
+    pub(super) const NAMES: [&str; 22] = [
         "get",
         "put",
         "conditional_put",
@@ -49,6 +51,8 @@ impl Method {
         "changes",
         "keep_alive",
         "raise_barrier",
+        "stage",
+        "resolve",
         "etcd_command",
         "etcd_read",
     ];
@@ -73,6 +77,8 @@ impl Method {
             Request::Changes(_) => Method::Changes,
             Request::KeepAlive(_) => Method::KeepAlive,
             Request::RaiseBarrier(_) => Method::RaiseBarrier,
+            Request::Stage(_) => Method::Stage,
+            Request::Resolve(_) => Method::Resolve,
             Request::Etcd(_) => Method::EtcdCommand,
         }
     }

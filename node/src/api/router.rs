@@ -56,6 +56,8 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::ReleaseClaims(release) => routes.at(&release.key),
         Request::Changes(changes) => routes.at(&changes.start),
         Request::KeepAlive(lease) => routes.at(&lease.key),
+        Request::Stage(stage) => routes.at(stage.first_key()?),
+        Request::Resolve(resolve) => routes.at(&resolve.start),
         // Each store asks the timestamp oracle itself, once for all of its requests.
         Request::Begin(_) => None,
         Request::OpenSession(_)

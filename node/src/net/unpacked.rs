@@ -7,7 +7,7 @@ use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange};
 use proto::backup::v1::Row;
 use proto::peer::v1::NodeAddress;
 use proto::v1::batch_item::Request;
-use proto::v1::{BatchItem, Condition, Operation};
+use proto::v1::{BatchItem, Condition, Operation, StagedKey, StagedSpan};
 
 /// A kind of message: how much memory it takes beyond its encoded bytes, and which of its fields contain further
 /// messages that count.
@@ -20,7 +20,10 @@ pub(crate) struct Shape {
 const CONDITION: Shape = Shape { bytes: size_of::<Condition>(), parts: &[] };
 const OPERATION: Shape = Shape { bytes: size_of::<Operation>(), parts: &[] };
 const WRITE: Shape = Shape { bytes: 0, parts: &[(1, &CONDITION), (2, &OPERATION)] };
-const ITEM: Shape = Shape { bytes: size_of::<BatchItem>(), parts: &[(9, &WRITE)] };
+const STAGED_KEY: Shape = Shape { bytes: size_of::<StagedKey>(), parts: &[] };
+const STAGED_SPAN: Shape = Shape { bytes: size_of::<StagedSpan>(), parts: &[] };
+const STAGE: Shape = Shape { bytes: 0, parts: &[(5, &STAGED_KEY), (6, &STAGED_SPAN)] };
+const ITEM: Shape = Shape { bytes: size_of::<BatchItem>(), parts: &[(9, &WRITE), (22, &STAGE)] };
 const BATCH: Shape = Shape { bytes: 0, parts: &[(1, &ITEM)] };
 const NAME: Shape = Shape { bytes: size_of::<String>(), parts: &[] };
 const FORWARDED: Shape = Shape { bytes: 0, parts: &[(1, &ITEM), (2, &NAME)] };
@@ -58,6 +61,7 @@ impl Shape {
             "/kvcluster.admin.v1.Founding/Load" | "/kvcluster.admin.v1.Founding/LoadEtcd" => &LOAD,
             "/kvcluster.admin.v1.EtcdData/ImportEtcd" => &IMPORT,
             "/kvcluster.v1.Kv/Write" => &WRITE,
+            "/kvcluster.v1.Kv/Stage" => &STAGE,
             "/kvcluster.peer.v1.Raft/Send" => &FRAME,
             "/etcdserverpb.KV/Txn" => &ETCD_TXN,
             _ => &PLAIN,
@@ -67,13 +71,14 @@ impl Shape {
 
 /// Returns how much memory `item` takes beyond its encoded bytes.
 pub(crate) fn parts_of(item: &BatchItem) -> usize {
-    let of_write = match &item.request {
+    let of_request = match &item.request {
         Some(Request::Write(write)) => {
             size_of_val(&write.conditions[..]) + size_of_val(&write.operations[..])
         }
+        Some(Request::Stage(stage)) => size_of_val(&stage.keys[..]) + size_of_val(&stage.spans[..]),
         _ => 0,
     };
-    size_of::<BatchItem>() + of_write
+    size_of::<BatchItem>() + of_request
 }
 
 /// Returns how much memory an encoded command of etcd's API takes beyond its bytes, once it is decoded.

@@ -205,6 +205,14 @@ impl Kv for StandIn {
         Err(Status::unimplemented("raise_barrier"))
     }
 
+    async fn stage(&self, _: Request<v1::StageRequest>) -> Answer<v1::StageResponse> {
+        Err(Status::unimplemented("stage"))
+    }
+
+    async fn resolve(&self, _: Request<v1::ResolveRequest>) -> Answer<v1::ResolveResponse> {
+        Err(Status::unimplemented("resolve"))
+    }
+
     async fn release_hold(&self, _: Request<v1::ReleaseHoldRequest>) -> Answer<v1::ReleaseHoldResponse> {
         Err(Status::unimplemented("release_hold"))
     }

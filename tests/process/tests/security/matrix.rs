@@ -78,7 +78,11 @@ fn column(path: &str, prefix: &str) -> usize {
             "/kvcluster.v1.Kv",
             "Begin" | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold",
         ) => 3,
-        ("/kvcluster.v1.Kv", method) if prefix == "app/" && method != "RaiseBarrier" => 1,
+        ("/kvcluster.v1.Kv", method)
+            if prefix == "app/" && !matches!(method, "RaiseBarrier" | "Stage" | "Resolve") =>
+        {
+            1
+        }
         ("/kvcluster.v1.Kv", _) => 2,
         (_, "MemberList" | "Authenticate") => 0,
         ("/etcdserverpb.Lease" | "/etcdserverpb.Maintenance" | "/etcdserverpb.Auth", _) => 3,
