@@ -5,8 +5,8 @@ use prost::Message;
 use proto::v1::error_detail::Kind;
 use proto::v1::{
     AlreadyAcknowledged, Busy, DeadlineExceeded, Denied, DiskReserve, ErrorDetail, GivenUp, InTheFuture,
-    Invalid, Locked, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired, SpansRanges,
-    TooLarge, TooOld, TooStale, WrongCluster,
+    Invalid, LockOwner, Locked, NeedsUpgrade, NoLeader, NotLeader, OutcomeUnknown, SessionExpired,
+    SpansRanges, TooLarge, TooOld, TooStale, WrongCluster,
 };
 use raft::NodeId;
 use store::command::request::RequestError;
@@ -77,6 +77,12 @@ pub(crate) fn hidden_lock() -> ErrorDetail {
     of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message.to_owned())
 }
 
+/// A request meets the lock of an owner whose record the caller may not read.
+pub(crate) fn hidden_owner() -> ErrorDetail {
+    let message = "a key is locked by an open transaction: retry once that has ended";
+    of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message)
+}
+
 /// The deadline of the request has passed. `changes` tells whether it is a write that is under way.
 pub(crate) fn deadline(changes: bool) -> ErrorDetail {
     let message = if changes {
@@ -140,6 +146,12 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
                 Some(Box::new(Locked { key: key.clone(), range: range.0, readable_at: readable_at.0 }));
             let busy = Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS });
             return ErrorDetail { locked, ..of_kind(busy, error.to_string()) };
+        }
+        RequestError::LockedBy { owner } => {
+            let locked_by =
+                Some(Box::new(LockOwner { record: owner.record.clone(), opened: owner.opened.0 }));
+            let busy = Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS });
+            return ErrorDetail { locked_by, ..of_kind(busy, error.to_string()) };
         }
         RequestError::TooOld { oldest, .. } => Kind::TooOld(TooOld { oldest: oldest.0 }),
         RequestError::InTheFuture { latest, .. } => Kind::InTheFuture(InTheFuture { latest: latest.0 }),

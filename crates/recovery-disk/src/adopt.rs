@@ -16,7 +16,8 @@ use crate::replay::replicas;
 use crate::{Error, etcd};
 
 /// Applies the logs of the node `me` as far as the plan says, and ends the transactions and leases in its ranges. Returns
-/// what the doubtful transactions would have changed there. `engine` must be a fresh copy of the one that was surveyed,
+/// what the doubtful transactions would have changed there. Intents stay, and the end of the leases aborts their open
+/// owners. `engine` must be a fresh copy of the one that was surveyed,
 /// and is only good for [`found`](crate::found) afterwards.
 ///
 /// # Errors

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use keys::{Bounds, LOWEST_KEY, Timestamp};
 use prost::Message;
-use proto::admin::v1::{Founder, FoundingPlan, KeySpan, PlannedRange};
+use proto::admin::v1::{Founder, FoundingPlan, KeySpan, PlannedRange, SurveyedIntents};
 use raft::{ClusterId, Configuration, DiskId, MemberRole, NodeId};
 use recovery::plan::{self, InvalidPlan};
 use storage::engine::Engine;
 use storage::log_store::LogStore;
 use store::command::etcd::MAX_FIRST_REVISION;
+use store::command::intent::{Holder, KeySet, LockOwner, Mode};
 use store::range::{NewCluster, NewRange};
 
 use crate::{Error, etcd, layout};
@@ -45,6 +46,17 @@ fn id(text: &str) -> Result<u128, InvalidPlan> {
     id.ok_or(InvalidPlan::Malformed("an id does not have 32 hexadecimal digits"))
 }
 
+fn holder(intents: &SurveyedIntents) -> Option<Holder> {
+    let KeySpan { start, end } = intents.keys.clone()?;
+    Some(Holder {
+        id: Timestamp(intents.holder),
+        owner: LockOwner { record: intents.record.clone(), opened: Timestamp(intents.opened) },
+        strongest: Mode::Update,
+        extents: KeySet::of(vec![Bounds { start, end }])?,
+        spans: KeySet::default(),
+    })
+}
+
 fn read(plan: &FoundingPlan) -> Result<(ClusterId, NewCluster), InvalidPlan> {
     plan::check(plan)?;
     let disk = |founder: &Founder| Ok((NodeId(founder.node), DiskId(id(&founder.disk_id)?)));
@@ -62,8 +74,10 @@ fn read(plan: &FoundingPlan) -> Result<(ClusterId, NewCluster), InvalidPlan> {
     }
     let range = |(KeySpan { start, end }, range): (KeySpan, &PlannedRange)| {
         let voter = |node: &u64| Some((NodeId(*node), members.members.get(&NodeId(*node))?.disk));
+        let bounds = Bounds { start: start.max(Bytes::from_static(LOWEST_KEY)), end };
         NewRange {
-            bounds: Bounds { start: start.max(Bytes::from_static(LOWEST_KEY)), end },
+            holders: range.intents.iter().filter_map(|intents| holder(intents)?.within(&bounds)).collect(),
+            bounds,
             members: Arc::new(Configuration::bootstrap(range.voters.iter().filter_map(voter))),
             is_pinned: range.pinned,
             bytes: range.bytes,

@@ -9,6 +9,7 @@ use storage::engine::{Engine, View};
 use storage::key::user_span;
 use storage::log_store::LogReader;
 use storage::table::behind;
+use store::command::intent::Holder;
 use store::command::transaction::{Commit, Lock};
 use store::range::{Merging, RangeState};
 
@@ -108,6 +109,7 @@ fn copy<E: Engine>(state: &RangeState, members: &Configuration, engine: &E) -> R
         pinned: state.is_pinned(),
         frozen_for: if let Some(Merging::Right { left, .. }) = state.merging() { left.0 } else { 0 },
         locks: state.locks().iter().filter_map(|of| lock(of)).collect(),
+        intents: state.holders().iter().filter_map(intents).collect(),
         bytes: engine.estimate(&[user_span(&descriptor.start, &descriptor.end)])?.stored_bytes,
     })
 }
@@ -115,6 +117,17 @@ fn copy<E: Engine>(state: &RangeState, members: &Configuration, engine: &E) -> R
 fn lock(lock: &Lock) -> Option<pb::SurveyedLock> {
     let keys = keys(&lock.changes.first()?.key, behind(&lock.changes.last()?.key).into());
     Some(pb::SurveyedLock { transaction: lock.transaction.0, anchor: lock.anchor.clone(), keys: Some(keys) })
+}
+
+/// Mere locks need not survive, because no owner is open after a recovery.
+fn intents(holder: &Holder) -> Option<pb::SurveyedIntents> {
+    let hull = holder.extents.hull().filter(|_| holder.has_changes())?;
+    Some(pb::SurveyedIntents {
+        holder: holder.id.0,
+        record: holder.owner.record.clone(),
+        opened: holder.owner.opened.0,
+        keys: Some(keys(&hull.start, hull.end)),
+    })
 }
 
 fn commit(commit: &Commit) -> pb::CommittedTransaction {

@@ -19,6 +19,10 @@ mutants::mutants! {
     DoubtNotReported,
     /// Commits with parts in damaged spans are not reported.
     TornCommitNotReported,
+    /// The intents of staged commits are discarded, whatever their records say.
+    IntentsDropped,
+    /// Intents whose record is damaged are not reported.
+    DoubtfulIntentsNotReported,
 }
 
 mutants::planting!();

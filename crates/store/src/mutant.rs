@@ -466,6 +466,70 @@ mutants::mutants! {
     CatchesUpByLease,
     /// The leader's lease confirms the outcome of an etcd command that changes nothing.
     EtcdResponseByLease,
+    /// Gets and scans do not look for intents.
+    ReadIgnoresIntents,
+    /// A page of changes closes a timestamp over intents.
+    ClosesOverIntents,
+    /// A long poll moves past intents while other keys change.
+    PollPassesIntents,
+    /// An owner that was found open counts as open at every timestamp.
+    OwnerOpenForGood,
+    /// The record of an owner is read by a leader that may be deposed.
+    RecordReadUnconfirmed,
+    /// A copy of the record's range from before the owner was opened shows that it is missing.
+    OldAnswerEndsOwner,
+    /// A timer ends the intents of an open owner.
+    IntentsExpire,
+    /// Leaders do not resolve intents unless a request needs that.
+    LeftIntentsStay,
+    /// A resolved intent gets the timestamp at which it was staged.
+    ResolvedAtStaging,
+    /// Intents are resolved with a timestamp that was granted before the decision.
+    ResolvedBeforeDecision,
+    /// The intents of all attempts are committed.
+    EveryAttemptCommits,
+    /// An intent that was staged after the decision is committed.
+    LateIntentCommits,
+    /// A span without intents is reported as resolved without an entry.
+    ResolvedWithoutProof,
+    /// A decision takes a prefetched timestamp.
+    DecisionTakesPrefetched,
+    /// Puts and deletes ignore intents.
+    WritePassesIntents,
+    /// Conditions ignore staged changes.
+    ConditionPassesIntents,
+    /// The expiry of a lease ignores intents.
+    ExpiryIgnoresIntents,
+    /// A keep-alive ignores a staged change of its key.
+    KeepAliveIgnoresIntents,
+    /// Staging ignores the intents of other owners.
+    StagePassesIntents,
+    /// Staging ignores the locks of two-phase commit.
+    StagePassesLocks,
+    /// Staging replaces an intent of the same or a higher attempt.
+    StageReplacesAnyAttempt,
+    /// A repeated stage does not report the conflict that the first one found.
+    ConflictForgotten,
+    /// Keys without a change are checked, but not locked.
+    LocksNotStaged,
+    /// Staged spans do not keep writers out.
+    StagedSpansIgnored,
+    /// Evaluation misses the intents in flight.
+    IntentMissedInFlight,
+    /// Staged puts may fill the disk reserve.
+    StageIgnoresReserve,
+    /// Compactions may drop versions although an intent can still become an older one.
+    DropsBelowIntents,
+    /// The child of a split has no holders of intents.
+    ChildForgetsIntents,
+    /// A range with intents is frozen for a merge.
+    FreezesWithIntents,
+    /// Snapshots leave out the intents.
+    SnapshotOmitsIntents,
+    /// Intents do not count towards the size of a range.
+    IntentsNotCounted,
+    /// A watch keeps all events of a commit in memory, however many they are.
+    LargeCommitBuffered,
 }
 
 mutants::planting!();

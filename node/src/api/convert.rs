@@ -18,6 +18,7 @@ use store::command::request::{
 use store::command::transaction::{Access, Keys, Priority};
 
 use super::method::Method;
+use super::staging;
 use crate::errors::invalid;
 use crate::etcd::wire;
 
@@ -26,15 +27,18 @@ const MAX_STALE: Duration = Duration::from_secs(600);
 
 type Refused = v1::ErrorDetail;
 
-/// Refuses a write with too many parts before they are converted, with the same error as the store.
+/// Refuses a request with too many parts before they are converted, with the same error as the store.
 pub(super) fn check_counts(request: &ProtoRequest, limit: usize) -> Result<(), RequestError> {
-    let ProtoRequest::Write(write) = request else { return Ok(()) };
-    let counts = [
-        ("the number of conditions", write.conditions.len()),
-        ("the number of operations", write.operations.len()),
-    ];
-    match counts.into_iter().find(|(_, size)| *size > limit) {
-        Some((what, size)) => Err(RequestError::TooLarge { what, size, limit }),
+    let counts = match request {
+        ProtoRequest::Write(write) => &[
+            ("the number of conditions", write.conditions.len()),
+            ("the number of operations", write.operations.len()),
+        ][..],
+        ProtoRequest::Stage(stage) => &[("the number of staged keys", stage.keys.len())],
+        _ => &[],
+    };
+    match counts.iter().find(|(_, size)| *size > limit) {
+        Some(&(what, size)) => Err(RequestError::TooLarge { what, size, limit }),
         None => Ok(()),
     }
 }
@@ -106,9 +110,7 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             let frees_space = asked.frees_space;
             if frees_space && !operations.iter().all(may_use_reserve) {
-                return Err(invalid(
-                    "frees_space is only for writes that set keys of SQL, without a TTL: leave it out",
-                ));
+                return Err(invalid("frees_space is only for writes that set keys of SQL: leave it out"));
             }
             let mut write =
                 Write { conditions, operations, attempt, priority, claims_on_conflict, frees_space };
@@ -174,10 +176,8 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             Request::RaiseBarrier(raise.barrier)
         }
-        ProtoRequest::Stage(_) | ProtoRequest::Resolve(_) => {
-            let (needed, present) = (store::types::ClusterVersion(13), store::types::ClusterVersion::NEWEST);
-            return Err(crate::errors::detail(&RequestError::NeedsUpgrade { needed, present }, |_| None));
-        }
+        ProtoRequest::Stage(asked) => staging::stage(asked)?,
+        ProtoRequest::Resolve(asked) => staging::resolve(asked)?,
         ProtoRequest::Etcd(command) => Request::Etcd(Box::new(wire::unpack(&command)?)),
         ProtoRequest::Settle(settle) => {
             no_keyspace(&settle.keyspace)?;
@@ -196,8 +196,7 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
 /// Only SQL has to store something in order to free space. Other clients must not use up what it needs for that.
 fn may_use_reserve(operation: &Operation) -> bool {
     match operation {
-        Operation::Put { key, .. } => key.starts_with(proto::sql::PREFIX),
-        Operation::PutWithTtl { .. } => false,
+        Operation::Put { key, .. } | Operation::PutWithTtl { key, .. } => key.starts_with(proto::sql::PREFIX),
         Operation::Delete { .. } | Operation::DeleteRange { .. } => true,
     }
 }
@@ -346,6 +345,12 @@ pub(super) fn response(method: Method, reply: Response, session_expiry: Duration
             ProtoResult::Claim(v1::ClaimResponse { timestamp: timestamp.0, resume })
         }
         (Method::ReleaseClaims, Response::Done) => ProtoResult::ReleaseClaims(v1::ReleaseClaimsResponse {}),
+        (Method::Stage, Response::Staged { timestamp, has_conflict, resume }) => {
+            ProtoResult::Stage(v1::StageResponse { timestamp: timestamp.0, has_conflict, resume })
+        }
+        (Method::Resolve, Response::Resolved { resume }) => {
+            ProtoResult::Resolve(v1::ResolveResponse { resume })
+        }
         (method, Response::Write(outcome)) => return of_write(method, outcome),
         _ => return None,
     })

@@ -91,6 +91,9 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
             (Err(RequestError::Locked { key, .. }), _) if !self.may_read(&key) => {
                 self.refuse(errors::hidden_lock());
             }
+            (Err(RequestError::LockedBy { owner }), _) if !self.may_read(&owner.record) => {
+                self.refuse(errors::hidden_owner());
+            }
             (Err(error), _) => {
                 let detail = self.executor.detail(&error);
                 self.refuse(detail);

@@ -10,7 +10,7 @@ use proto::v1::{BatchItem, BatchResult, ErrorDetail};
 use raft::{ClusterId, NodeId};
 use store::command::etcd::Command;
 use store::command::request::{RequestError, Requester};
-use store::types::Owner;
+use store::types::{ClusterVersion, Owner};
 use tokio::sync::watch;
 use tonic::Extensions;
 
@@ -129,11 +129,24 @@ impl Executor {
         {
             return then(refusal(id, error));
         }
+        if let Err(error) = self.check_version(method) {
+            return then(refusal(id, self.detail(&error)));
+        }
         let request = sql_keys::spared_by(request);
         let Destination { range, other } = Destination::of(&request, &self.0.summary.borrow());
         let dispatch =
             Dispatch { id, deadline_millis, range, ..self.dispatch(call, caller, method, begun, then) };
         dispatch.go(other, request);
+    }
+
+    /// Refuses a call that the leader may not know yet. An older program would take it for invalid.
+    fn check_version(&self, method: Method) -> Result<(), RequestError> {
+        if !matches!(method, Method::Stage | Method::Resolve) {
+            return Ok(());
+        }
+        let needed = ClusterVersion::INTENTS;
+        let older = self.0.summary.borrow().cluster_version.filter(|present| *present < needed);
+        older.map_or(Ok(()), |present| Err(RequestError::NeedsUpgrade { needed, present }))
     }
 
     /// Executes a command of etcd's API, whose rights are already checked. `command` is the converted form of `asked`.

@@ -23,6 +23,7 @@ mod outgoing;
 mod router;
 mod routes;
 mod sql_keys;
+mod staging;
 mod times;
 mod unary;
 mod watch;

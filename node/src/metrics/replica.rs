@@ -77,7 +77,7 @@ const LEVELS: [Level; 13] = [
 ];
 
 /// The gauges that can be added up.
-const AMOUNTS: [Level; 9] = [
+const AMOUNTS: [Level; 10] = [
     ("raft_uncommitted_bytes", "Size of own proposals that are not committed yet", |of| {
         of.raft.uncommitted_bytes as f64
     }),
@@ -91,6 +91,9 @@ const AMOUNTS: [Level; 9] = [
     ("leases", "Keys that were put with a TTL and have not ended", |of| of.leases as f64),
     ("transaction_locks", "Locks of writes over several ranges", |of| of.locks as f64),
     ("transaction_records", "Records of commits whose locks may not be resolved yet", |of| of.commits as f64),
+    ("transaction_owners", "Transactions with staged locks, counted once for each replica", |of| {
+        of.holders as f64
+    }),
 ];
 
 /// The values of the counters, in the order of `EVENTS`.

@@ -23,6 +23,14 @@ pub(super) fn write(page: &mut Page<'_>, counters: &TransactionCounters) -> fmt:
         ("locks_left", "Locks that stayed so long that their range asked about them", counters.locks_left),
         ("locks_cleared", "Locks that were resolved after they had been left", counters.locks_cleared),
         ("claims_expired", "Claims that nobody released in time", counters.claims_expired),
+        ("intents_staged", "Locks and changes of single keys that were staged", counters.intents_staged),
+        ("intents_committed", "Staged changes that were turned into versions", counters.intents_committed),
+        ("intents_discarded", "Intents that were removed without a version", counters.intents_discarded),
+        (
+            "locked_out",
+            "Requests refused because of the staged lock of an open transaction",
+            counters.locked_out,
+        ),
     ];
     events.into_iter().try_for_each(|(name, help, value)| {
         page.counters(&format!("transaction_{name}"), help, [(Labels::new(), value as f64)])

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use etcd_proto::etcdserverpb::{Compare, RequestOp};
-use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange};
+use proto::admin::v1::{FormerTokenIssuer, Founder, Grant, PlannedRange, SurveyedIntents};
 use proto::backup::v1::Row;
 use proto::peer::v1::NodeAddress;
 use proto::v1::batch_item::Request;
@@ -39,7 +39,8 @@ const ROW: Shape = Shape { bytes: size_of::<Row>(), parts: &[] };
 const LOAD: Shape = Shape { bytes: 0, parts: &[(2, &ROW)] };
 const IMPORT: Shape = Shape { bytes: 0, parts: &[(3, &Shape { bytes: 0, parts: &[(1, &ROW)] })] };
 const FOUNDER: Shape = Shape { bytes: size_of::<Founder>(), parts: &[] };
-const PLANNED_RANGE: Shape = Shape { bytes: size_of::<PlannedRange>(), parts: &[] };
+const INTENTS: Shape = Shape { bytes: size_of::<SurveyedIntents>(), parts: &[] };
+const PLANNED_RANGE: Shape = Shape { bytes: size_of::<PlannedRange>(), parts: &[(6, &INTENTS)] };
 const PLAN: Shape = Shape { bytes: 0, parts: &[(3, &FOUNDER), (6, &PLANNED_RANGE)] };
 const BEGIN_FOUNDING: Shape = Shape { bytes: 0, parts: &[(1, &PLAN)] };
 const COMPARE: Shape = Shape { bytes: size_of::<Compare>(), parts: &[] };

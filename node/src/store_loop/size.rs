@@ -21,6 +21,8 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::Read(Read { query: Query::Changes(of), .. }) => of.keys.start.len() + of.keys.end.len(),
             Request::Etcd(command) => command.size(),
             Request::KeepAlive(lease) => lease.key.len(),
+            Request::Stage(stage) => stage.size(),
+            Request::Resolve { owner, keys } => owner.record.len() + keys.start.len() + keys.end.len(),
             Request::SetBookmark { bookmark, .. } => bookmark.name.len() + bookmark.content.len(),
             Request::SetPolicy { content, .. } => content.len(),
             Request::Settle { key, .. }

@@ -25,7 +25,7 @@ use crate::ports::free_address;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Not imported from `store`, because every change there would then rebuild the tests of all programs.
-const NEWEST_CLUSTER_VERSION: u32 = 12;
+const NEWEST_CLUSTER_VERSION: u32 = 13;
 
 /// Returns the path of `kv-node`: the value of `KV_NODE_BINARY`, or the program that cargo has built.
 ///

@@ -21,6 +21,7 @@ use proto::admin::v1::{
 use thiserror::Error;
 
 use crate::keys::Keys;
+use crate::mutant::{Mutant, planted};
 use crate::plan::{Beginning, InvalidPlan, check};
 use logs::Logs;
 
@@ -58,7 +59,8 @@ pub struct Assessment {
     pub is_cluster_intact: bool,
     /// All keys, in order.
     pub spans: Vec<Span>,
-    /// The transactions whose locks are discarded although they may have been committed, and where these locks are.
+    /// The transactions whose locks are discarded although they may have been committed, and where these locks are. A
+    /// staged commit is among them if its intents or its record are in a damaged span.
     pub doubtful: BTreeMap<u64, Vec<KeySpan>>,
     /// The committed transactions that have keys in damaged spans, so that only a part of them may be left.
     pub torn: Vec<CommittedTransaction>,
@@ -182,6 +184,7 @@ impl Assessment {
             pinned: span.is_pinned,
             bytes: span.bytes,
             source: span.source,
+            intents: span.intents.iter().filter(|_| !planted(Mutant::IntentsDropped)).cloned().collect(),
         };
         let earlier = self.cluster.origin.iter().flat_map(|origin| &origin.superseded);
         let mut superseded: Vec<_> = earlier.chain([&self.cluster_id]).cloned().collect();

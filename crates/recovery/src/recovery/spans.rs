@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use bytes::Bytes;
-use proto::admin::v1::{CopyId, KeySpan, RangeCopy};
+use proto::admin::v1::{CopyId, KeySpan, RangeCopy, SurveyedIntents};
 
 use super::logs::{Held, Logs, id_of};
 use crate::keys::Keys;
@@ -34,6 +34,8 @@ pub struct Span {
     pub(super) source: Option<CopyId>,
     pub(super) is_pinned: bool,
     pub(super) bytes: u64,
+    /// The intents that the copy has on these keys.
+    pub(super) intents: Vec<SurveyedIntents>,
 }
 
 /// Divides all keys among the copies. Each split and each merge raises the epoch, so the highest one is the newest.
@@ -67,8 +69,17 @@ pub(super) fn divide(logs: &Logs<'_>) -> Vec<Span> {
 
 fn span(logs: &Logs<'_>, keys: KeySpan, winner: Option<&RangeCopy>, before: Option<&Span>) -> Span {
     let Some(copy) = winner else {
-        let (condition, holders) = (Condition::Lost, Vec::new());
-        return Span { keys, condition, last_write: 0, holders, source: None, is_pinned: false, bytes: 0 };
+        let (condition, holders, intents) = (Condition::Lost, Vec::new(), Vec::new());
+        return Span {
+            keys,
+            condition,
+            last_write: 0,
+            holders,
+            source: None,
+            is_pinned: false,
+            bytes: 0,
+            intents,
+        };
     };
     let source = Some(id_of(copy));
     let is_same = |held: &&Held<'_>| Some(id_of(held.copy)) == source || planted(Mutant::StaleCopyVotes);
@@ -90,7 +101,20 @@ fn span(logs: &Logs<'_>, keys: KeySpan, winner: Option<&RangeCopy>, before: Opti
             Condition::Lost
         };
     let is_pinned = copy.pinned && copy.keys.as_ref().is_some_and(|own| own.start == keys.start);
-    Span { keys, condition, last_write: copy.last_write, holders, source, is_pinned, bytes: copy.bytes }
+    let part = |of: &SurveyedIntents| {
+        Some(SurveyedIntents { keys: Some(of.keys.as_ref()?.intersection(&keys)?), ..of.clone() })
+    };
+    let intents = copy.intents.iter().filter_map(part).collect();
+    Span {
+        keys,
+        condition,
+        last_write: copy.last_write,
+        holders,
+        source,
+        is_pinned,
+        bytes: copy.bytes,
+        intents,
+    }
 }
 
 /// Returns the span that has a key.

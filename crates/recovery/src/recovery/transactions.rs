@@ -49,6 +49,12 @@ pub(super) fn decide(logs: &Logs<'_>, spans: &[Span]) -> Outcomes {
                 None => {}
             }
         }
+        // The new cluster goes by the record that survives, which the lost majority may have replaced or deleted.
+        for intents in span.intents.iter().filter(|_| !planted(Mutant::DoubtfulIntentsNotReported)) {
+            if is_damaged(span) || spans::at(spans, &intents.record).is_none_or(is_damaged) {
+                outcomes.doubtful.entry(intents.opened).or_default().extend(intents.keys.clone());
+            }
+        }
     }
     outcomes
 }

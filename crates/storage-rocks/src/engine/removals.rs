@@ -17,13 +17,14 @@ const REMOVALS_PER_VALUE: usize = 10;
 enum Cost {
     /// Requests have to skip it.
     Time,
-    /// The history of the etcd keyspace is only scanned above what has been swept, but it holds the values.
+    /// The history of the etcd keyspace is only scanned above what has been swept, and intents only where they are not
+    /// resolved. But both hold values.
     Space,
 }
 
 impl Cost {
     fn of(key: &[u8]) -> Option<Self> {
-        if etcd::decode_history(key).is_some() {
+        if etcd::decode_history(key).is_some() || key.first() == Some(&(Tag::Intent as u8)) {
             Some(Self::Space)
         } else if key.first() != Some(&(Tag::Local as u8)) || etcd::is_in_tables(key) {
             Some(Self::Time)

@@ -29,6 +29,8 @@ const TERM: u8 = 0x21;
 const BOOKMARK: u8 = 0x22;
 const LOCK: u8 = 0x30;
 const COMMIT: u8 = 0x31;
+const HOLDER: u8 = 0x32;
+const HELD_SPANS: u8 = 0x33;
 const DESCRIPTION: u8 = 0x40;
 const MERGED: u8 = 0x41;
 const LEASES: u8 = 0x50;
@@ -105,6 +107,16 @@ pub enum Local {
         /// The id of the transaction.
         Timestamp,
     ),
+    /// A transaction that has staged locks, and the bounds of its intents.
+    Holder(
+        /// Its id.
+        Timestamp,
+    ),
+    /// The spans that such a transaction has locked.
+    HeldSpans(
+        /// The id of the holder.
+        Timestamp,
+    ),
     /// An entry of the directory.
     Description(
         /// The range that it describes.
@@ -156,6 +168,8 @@ impl fmt::Display for Local {
             Local::SessionWrite(session, number) => write!(f, "write {number} of session {session}"),
             Local::Lock(id) => write!(f, "the lock of transaction {id}"),
             Local::Commit(id) => write!(f, "the commit of transaction {id}"),
+            Local::Holder(id) => write!(f, "holder {id} of intents"),
+            Local::HeldSpans(id) => write!(f, "the spans of holder {id}"),
             Local::Hold(id) => write!(f, "hold {id}"),
             Local::Term(first) => write!(f, "the term that begins with entry {first}"),
         }
@@ -209,6 +223,8 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Term(first) => (TERM, [Some(first.0), None]),
         Local::Lock(id) => (LOCK, [Some(id.0), None]),
         Local::Commit(id) => (COMMIT, [Some(id.0), None]),
+        Local::Holder(id) => (HOLDER, [Some(id.0), None]),
+        Local::HeldSpans(id) => (HELD_SPANS, [Some(id.0), None]),
     };
     out.push(kind);
     out.extend(suffix.into_iter().flatten().flat_map(u64::to_be_bytes));
@@ -293,6 +309,8 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         TERM => Local::Term(LogIndex(number(&mut rest)?)),
         LOCK => Local::Lock(Timestamp(number(&mut rest)?)),
         COMMIT => Local::Commit(Timestamp(number(&mut rest)?)),
+        HOLDER => Local::Holder(Timestamp(number(&mut rest)?)),
+        HELD_SPANS => Local::HeldSpans(Timestamp(number(&mut rest)?)),
         kind => return Err(DecodeError::UnknownLocal { kind }),
     };
     match rest.len() {

@@ -3,6 +3,7 @@
 //! ```text
 //! local     = LOCAL range kind suffix             range-local state, big-endian numbers
 //! lease     = LOCAL range LEASES key              the lease on a user key
+//! intent    = INTENT holder version               a staged lock or change; the version is the id of the holder
 //! version   = USER escaped ZERO END timestamp     a version of a user key
 //! escaped   = the user key, each 0x00 as ZERO ZERO_BYTE
 //! timestamp = eight bytes, inverted and big-endian
@@ -16,11 +17,13 @@
 
 mod error;
 pub mod etcd;
+mod intent;
 mod local;
 mod user;
 mod value;
 
 pub use error::DecodeError;
+pub use intent::{all_intents_span, intent, intent_at, intents_span, split_intent};
 pub use local::{
     Local, decode_local, holds_span, lease, leased_key, local, local_span, session_writes_span, sessions_span,
 };
@@ -48,7 +51,7 @@ pub enum Tag {
     Meta2 = 0x11,
     /// Reserved for transaction records.
     Transaction = 0x20,
-    /// Reserved for the writes of open transactions.
+    /// The locks and changes that transactions have staged.
     Intent = 0x21,
     /// Versions of user keys.
     User = 0x40,

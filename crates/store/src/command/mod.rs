@@ -5,6 +5,7 @@
 //!   effects      the effects of a command, as stored in the log
 //!   etcd         requests and effects of etcd's API
 //!   transaction  locks, commits, and the messages of two-phase commit
+//!   intent       the locks and changes of staged commits
 //!   directory    where each range is
 //!   layout       where administrators want ranges to be
 //!   control      control messages: what nodes tell each other outside of Raft
@@ -15,6 +16,7 @@ pub mod control;
 pub mod directory;
 pub mod effects;
 pub mod etcd;
+pub mod intent;
 pub mod layout;
 pub mod request;
 pub mod transaction;

@@ -21,6 +21,8 @@ pub struct AppliedEntries {
     pub batch: Batch,
     /// The new versions of user keys, in the order of the log.
     pub changes: Vec<AppliedChange>,
+    /// The intents that were stored or removed.
+    pub intents: Vec<AppliedIntent>,
     /// The leases that were kept alive, and those of the etcd keyspace that began or ended.
     pub renewed: Vec<LeaseName>,
     /// The cost of reading the changes of the etcd keyspace, in units of versions with small values.
@@ -47,6 +49,17 @@ pub struct AppliedChange {
     pub version: Timestamp,
     /// The size of its key and value in the engine.
     pub stored_bytes: u64,
+}
+
+/// An intent that was stored or removed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AppliedIntent {
+    /// The user key.
+    pub key: Bytes,
+    /// The id of its holder.
+    pub holder: Timestamp,
+    /// By how much the range has grown. An intent counts like a version.
+    pub bytes: i64,
 }
 
 /// The result of one command, for the client that proposed it.
@@ -221,6 +234,8 @@ impl RangeState {
                     self.change(lock.changes.iter().cloned(), committed, applied);
                 }
             }
+            Body::Stage(staged) => self.stage(*staged, timestamp, applied),
+            Body::ResolveIntents(resolved) => self.resolve_intents(*resolved, applied),
             Body::ForgetCommits(ids) => {
                 for id in ids {
                     batch.delete(local(self.range, Local::Commit(id)));
@@ -290,8 +305,8 @@ impl RangeState {
         }
     }
 
-    /// Writes versions with this timestamp. For a lock, it is below that of the entry.
-    fn change(
+    /// Writes versions with this timestamp. For a lock or an intent, it is below that of the entry.
+    pub(super) fn change(
         &mut self,
         changes: impl IntoIterator<Item = Change>,
         timestamp: Timestamp,

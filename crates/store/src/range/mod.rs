@@ -17,6 +17,7 @@ mod error;
 pub mod etcd;
 mod evaluate;
 mod flushed;
+mod intents;
 mod kind;
 mod leases;
 mod merge;
@@ -29,11 +30,14 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use apply::{AppliedChange, AppliedCommand, AppliedEntries, ApplyError, ApplyFault, apply};
+pub use apply::{
+    AppliedChange, AppliedCommand, AppliedEntries, AppliedIntent, ApplyError, ApplyFault, apply,
+};
 pub use error::{RangeError, StateError};
-pub(crate) use evaluate::Voted;
 pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
+pub(crate) use evaluate::{Obstruction, Voted, Wanted};
 pub use flushed::{applied_in, flushed_applied};
+pub(crate) use intents::{Intents, stored_intents};
 pub use kind::RangeKind;
 pub(crate) use mvcc::effort::{ReadBudget, effort};
 pub use mvcc::hash::state_hash;

@@ -13,6 +13,7 @@ use super::state::codec;
 use super::{Applied, Descriptor, FIRST_USER_RANGE, Policy, RangeKind, RangeState, SplitOrigin};
 use crate::command::directory::{Description, Seat};
 use crate::command::effects::Ceiling;
+use crate::command::intent::Holder;
 use crate::command::layout::Layout;
 use crate::types::ClusterVersion;
 
@@ -51,6 +52,8 @@ pub struct NewRange {
     pub is_pinned: bool,
     /// About the size of its versions.
     pub bytes: u64,
+    /// The holders of the intents that it begins with. Its leader judges them by their records, as usual.
+    pub holders: Vec<Holder>,
 }
 
 impl NewCluster {
@@ -69,7 +72,9 @@ impl NewCluster {
     fn first_version(&self) -> ClusterVersion {
         let (with_origin, with_regions, with_etcd) =
             (ClusterVersion(9), ClusterVersion(11), ClusterVersion(12));
-        if self.has_etcd {
+        if self.ranges.iter().any(|range| !range.holders.is_empty()) {
+            ClusterVersion::INTENTS
+        } else if self.has_etcd {
             with_etcd
         } else if self.layout.regions.is_empty() {
             with_origin
@@ -91,7 +96,8 @@ impl NewCluster {
     /// Returns the changes that store the state of a user range.
     pub(crate) fn user_state(&self, range: RangeId, of: &NewRange) -> Batch {
         let origin = SplitOrigin { parent: FIRST_RANGE, at: BASE, configuration: Arc::clone(&of.members) };
-        let state = self.state(range, RangeKind::User, of.bounds.clone());
+        let mut state = self.state(range, RangeKind::User, of.bounds.clone());
+        of.holders.iter().for_each(|holder| state.holders.insert(holder.clone()));
         RangeState { origin: Some(origin), is_pinned: of.is_pinned, ..state }.stored()
     }
 

@@ -11,8 +11,10 @@ use raft::{LogIndex, LogPosition, Term};
 use storage::Ttl;
 
 use super::etcd;
+use super::intents::PendingIntents;
 use super::state::{Hold, Lease, RangeState, Recorded, Session};
 use crate::command::effects::{Body, Ceiling, Change, Effects};
+use crate::command::intent::Holders;
 use crate::command::layout::Layout;
 use crate::command::request::Query;
 use crate::command::transaction::{Lock, Locks};
@@ -39,6 +41,9 @@ pub struct Overlay {
     resolved: BTreeMap<LogIndex, Arc<Lock>>,
     /// The timestamps of the commits in flight, by transaction.
     commits: BTreeMap<Timestamp, Timestamp>,
+    /// All holders of intents after the effects in flight, including the applied ones.
+    holders: Holders,
+    pub(super) intents: PendingIntents,
     pub(super) etcd: etcd::Pending,
 }
 
@@ -85,6 +90,8 @@ impl Overlay {
             locks: state.locks().clone(),
             resolved: BTreeMap::new(),
             commits: BTreeMap::new(),
+            holders: state.holders().clone(),
+            intents: PendingIntents::default(),
             etcd: etcd::Pending::default(),
         })
     }
@@ -121,9 +128,18 @@ impl Overlay {
                     self.resolved.insert(index, lock);
                 }
             }
+            Body::Stage(staged) => {
+                self.holders.stage(staged);
+                self.intents.stage(staged, index, timestamp);
+            }
+            Body::ResolveIntents(resolved) => {
+                self.holders.resolve(resolved);
+                self.intents.resolve(resolved, index);
+                self.change(&resolved.changes, index, resolved.version);
+            }
             Body::Split(split) => {
-                self.locks =
-                    self.locks.within(&Bounds { end: split.key.clone(), ..state.descriptor().bounds() });
+                let lower = Bounds { end: split.key.clone(), ..state.descriptor().bounds() };
+                (self.locks, self.holders) = (self.locks.within(&lower), self.holders.within(&lower));
             }
             Body::OpenSession { .. } => {
                 self.sessions.insert(timestamp, PendingSession::new(index, timestamp));
@@ -197,6 +213,11 @@ impl Overlay {
                 self.changes_applied(&written.changes, at);
             } else if let Body::Etcd(update) = &effects.body {
                 self.etcd.applied(at, update);
+            } else if let Body::Stage(staged) = &effects.body {
+                self.intents.applied(staged.holder, index);
+            } else if let Body::ResolveIntents(resolved) = &effects.body {
+                self.intents.applied(resolved.holder, index);
+                self.changes_applied(&resolved.changes, at);
             } else if let Some(lock) = self.resolved.remove(&at) {
                 self.changes_applied(&lock.changes, at);
             }
@@ -262,6 +283,11 @@ impl Overlay {
     /// Returns the locks after the effects in flight.
     pub(crate) fn locks(&self) -> &Locks {
         &self.locks
+    }
+
+    /// Returns the holders of intents after the effects in flight.
+    pub(crate) fn holders(&self) -> &Holders {
+        &self.holders
     }
 
     /// Returns the lease on a key after the effects in flight.

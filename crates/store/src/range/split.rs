@@ -53,6 +53,7 @@ impl RangeState {
         self.descriptor.end = key;
         self.divide_transactions(&mut child, batch);
         self.divide_leases(&mut child, batch);
+        self.divide_holders(&mut child, batch);
         self.descriptor.kind = match self.kind() {
             RangeKind::Unsplit | RangeKind::System => RangeKind::System,
             RangeKind::User => RangeKind::User,
@@ -128,6 +129,7 @@ impl RangeState {
     pub(super) fn stored(&self) -> Batch {
         let mut batch = Batch::default();
         self.leases.iter().for_each(|(key, of)| batch.put(lease(self.range, key), codec::encode_lease(*of)));
+        self.store_holders(&mut batch);
         let mut put = |what, value| batch.put(local(self.range, what), value);
         put(Local::Descriptor, codec::encode_descriptor(&self.descriptor));
         put(Local::ClusterVersion, codec::encode_cluster_version(self.cluster_version));

@@ -17,7 +17,7 @@
 //!   leadership  Leadership: what a replica has only while it leads
 //!   home        the region in which the system rule wants the leader
 //!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
-//!   txn         Transactions: two-phase commit and wound-wait
+//!   txn         Transactions: two-phase commit, wound-wait and staged commits
 //!   leases      the timers of leases, their keep-alives and their expiry
 //!   etcd        the commands of etcd's API, and the garbage collection of its keyspace
 //!   reshape     splits, merges, and the sizes and loads that lead to them
@@ -295,6 +295,7 @@ impl Replica {
             if !self.state.kind().uses_oracle() {
                 self.renew_leases(context, out)?;
             }
+            self.go_on_resolving(context, out)?;
             self.issue(context, out)?;
             self.describe(context, out)?;
             let Some(output) = self.group.poll_output(context.now.time) else {
@@ -425,6 +426,7 @@ impl Replica {
         out.applied.effort += applied.etcd_effort;
         self.pending.keys_changed(&applied.changes);
         self.size.applied(&applied.changes);
+        self.size.intents_applied(&applied.intents);
         self.note_changes(context, &applied, was_reshaped, out);
         if was_reshaped && !mutant::planted(mutant::Mutant::CheckpointSurvivesMerge) {
             self.checkpoint.abandon();

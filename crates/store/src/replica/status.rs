@@ -44,6 +44,8 @@ pub struct ReplicaStatus {
     pub locks: usize,
     /// The number of committed transactions that are anchored in the range, and may still have locks.
     pub commits: usize,
+    /// The number of transactions that have staged locks in the range.
+    pub holders: usize,
     /// The number of leases.
     pub leases: usize,
     /// The revisions of the etcd keyspace, if this is the first range.
@@ -169,6 +171,7 @@ impl Replica {
             sessions: self.state.sessions().len(),
             locks: self.state.locks().iter().len(),
             commits: self.state.commits().len(),
+            holders: self.state.holders().iter().len(),
             leases: self.state.leases().len(),
             etcd_revisions: self.state.etcd().revisions(),
             etcd_leases: self.state.etcd().leases().len(),

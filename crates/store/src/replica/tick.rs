@@ -55,7 +55,7 @@ impl Replica {
         self.follow_role(context, out);
         let term = self.leadership.as_ref().map(|leadership| leadership.term);
         self.pending.expire(now, term, out);
-        self.tend_transactions(context, out);
+        self.tend_transactions(context, out)?;
         self.tend_leases(context, out)?;
         self.leadership.iter_mut().for_each(|leadership| leadership.polls.expire(now, out));
         if self.quiescence.maintenance_due() <= now {

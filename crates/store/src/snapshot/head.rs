@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! head = FORMAT range meta epoch start end timestamp block-bytes part-bytes stored-bytes content-bytes
-//!        boot number crc
+//!        boot number [count holder*] crc
 //! ```
 //!
 //! Numbers are LEB128. Keys and `meta` are prefixed by their length in bytes. The timestamp takes eight bytes,
@@ -14,10 +14,11 @@ use keys::Timestamp;
 use raft::codec::{decode_snapshot_meta, encode_snapshot_meta};
 use raft::{RangeId, SnapshotId, SnapshotMeta};
 use storage::engine::{EngineError, Span, View};
-use storage::key::{local_span, user_span};
+use storage::key::{intents_span, local_span, user_span};
 use storage::table::behind;
 
 use super::{FormatError, checksum};
+use crate::mutant::{Mutant, planted};
 use crate::range::{Descriptor, RangeState, StateError};
 use crate::types::ClusterVersion;
 use crate::types::codec::{Malformed, Reader, Writer};
@@ -40,6 +41,8 @@ pub struct Head {
     pub end: Bytes,
     /// The timestamp of the last command that the snapshot covers.
     pub timestamp: Timestamp,
+    /// The ids of the holders of intents, in ascending order. There are none before [`ClusterVersion::INTENTS`].
+    pub holders: Vec<Timestamp>,
     /// The size of the blocks in which tables are sent.
     pub block_bytes: u32,
     /// The approximate size of the [parts](storage::table::Content::parts) of a table.
@@ -72,6 +75,7 @@ impl Head {
             return Err(EngineError::Refused { detail }.into());
         }
         let descriptor = state.descriptor();
+        let holders = state.holders().iter().filter(|_| !planted(Mutant::SnapshotOmitsIntents));
         Ok(Self {
             range,
             meta,
@@ -79,6 +83,7 @@ impl Head {
             start: descriptor.start.clone(),
             end: descriptor.end.clone(),
             timestamp: applied.timestamp,
+            holders: holders.map(|holder| holder.id).collect(),
             block_bytes: 0,
             part_bytes: 0,
             stored_bytes: 0,
@@ -93,17 +98,31 @@ impl Head {
         self.epoch > Descriptor::whole().epoch
     }
 
-    /// Returns the spans that the snapshot covers completely, in order.
+    /// Returns the spans that the snapshot covers completely, in order: range-local state, intents, and versions.
     #[must_use]
-    pub fn spans(&self) -> [Span; 2] {
-        [local_span(self.range), user_span(&self.start, &self.end)]
+    pub fn spans(&self) -> Vec<Span> {
+        let versions = self.versions();
+        let intents = self.holders.iter().map(|holder| intents_span(*holder, &versions));
+        [local_span(self.range)].into_iter().chain(intents).chain([versions.clone()]).collect()
+    }
+
+    pub(super) fn versions(&self) -> Span {
+        user_span(&self.start, &self.end)
+    }
+
+    /// Returns the one of these spans that has a key.
+    pub(super) fn section_of(&self, key: &[u8]) -> Option<Span> {
+        self.spans().into_iter().find(|section| section.contains(key))
+    }
+
+    pub(super) fn is_local(&self, key: &[u8]) -> bool {
+        local_span(self.range).contains(key)
     }
 
     /// Returns the keys that the table with the key `last` covers, which are all after the previous table. `before` is
-    /// the last key of that one. No table has both range-local state and user keys.
+    /// the last key of that one. No table has keys of two sections.
     pub(super) fn span_of_table(&self, before: Option<&[u8]>, last: &[u8]) -> Span {
-        let [local, user] = self.spans();
-        let section = if local.contains(last) { local } else { user };
+        let section = self.section_of(last).unwrap_or_else(|| self.versions());
         let start = before.filter(|before| section.contains(before)).map_or(section.start, behind);
         Span { start, end: behind(last) }
     }
@@ -140,6 +159,9 @@ impl Head {
         writer.number(self.content_bytes);
         writer.number(self.boot);
         writer.number(self.number);
+        if !self.holders.is_empty() {
+            writer.list(&self.holders, |out, holder| out.timestamp(*holder));
+        }
         checksum::seal(out)
     }
 
@@ -166,6 +188,7 @@ impl Head {
             content_bytes: reader.number()?,
             boot: reader.number()?,
             number: reader.number()?,
+            holders: if reader.remaining() > 0 { holders(&mut reader)? } else { Vec::new() },
         };
         reader.end()?;
         if head.block_bytes == 0 {
@@ -173,6 +196,14 @@ impl Head {
         }
         Ok(head)
     }
+}
+
+fn holders(reader: &mut Reader<'_>) -> Result<Vec<Timestamp>, Malformed> {
+    let holders = reader.list(Reader::timestamp)?;
+    if holders.is_empty() || !holders.is_sorted_by(|one, next| one < next) {
+        return Err(Malformed::NotCanonical { what: "the holders of intents do not rise" });
+    }
+    Ok(holders)
 }
 
 /// Returns the prefix that the names of all staging areas for a range have.

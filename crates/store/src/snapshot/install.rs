@@ -10,13 +10,13 @@
 //! restart can therefore begin again with the removal, no matter how far the install had progressed.
 
 use bytes::Bytes;
-use storage::engine::{Engine, EngineError};
+use storage::engine::{Engine, EngineError, Span, View};
 use thiserror::Error;
 
 use super::FormatError;
 use super::head::Head;
 use crate::mutant::{Mutant, planted};
-use crate::range::{RangeState, StateError};
+use crate::range::{RangeState, StateError, stored_intents};
 use crate::types::ClusterVersion;
 
 /// The step that an install is waiting for, or will do next.
@@ -109,7 +109,7 @@ impl Install {
         match self.stage {
             Stage::Remove => {
                 if !planted(Mutant::RemovalSkipped) {
-                    engine.remove(&self.head.spans())?;
+                    engine.remove(&self.replaced(engine)?)?;
                 }
                 self.stage = Stage::Adopt;
                 Ok(None)
@@ -125,6 +125,19 @@ impl Install {
             }
             Stage::Received | Stage::ResetLog | Stage::Done => Ok(None),
         }
+    }
+
+    /// Returns what the snapshot replaces. The old copy may have intents of other holders.
+    fn replaced<E: Engine>(&self, engine: &E) -> Result<Vec<Span>, StateError> {
+        let mut spans = match stored_intents(&engine.view().in_passing(), &self.head.versions()) {
+            // A damaged copy is a reason for a snapshot, and intents without a holder only take space.
+            Err(StateError::Engine(EngineError::Corruption { .. }) | StateError::Key(_)) => Vec::new(),
+            found => found?,
+        };
+        spans.extend(self.head.spans());
+        spans.sort_unstable_by(|one, other| one.start.cmp(&other.start));
+        spans.dedup();
+        Ok(spans)
     }
 
     /// Returns the new state of the range after checking that it is the one that was announced.

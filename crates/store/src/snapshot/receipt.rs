@@ -335,9 +335,8 @@ impl<E: Engine> Begun<E> {
 
     /// Begins with the next table, unless it is staged already.
     fn begin(&mut self, engine: &E, of: Listed) -> Result<ReceiveStep, EngineError> {
-        let [local, user] = self.head.spans();
-        let section = if of.is_local { local } else { user };
-        let is_possible = section.contains(&of.last)
+        let is_possible = self.head.section_of(&of.last).is_some()
+            && of.is_local == self.head.is_local(&of.last)
             && self.last.as_ref().is_none_or(|last| *last < of.last)
             && of.bytes.div_ceil(u64::from(self.head.block_bytes)) <= MAX_BLOCKS;
         if !is_possible {

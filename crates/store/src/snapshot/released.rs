@@ -46,6 +46,7 @@ pub fn convert_intent<E: Engine>(
 
 fn head_of(manifest: &Manifest, id: SnapshotId) -> Head {
     Head {
+        holders: Vec::new(),
         range: manifest.range,
         meta: manifest.meta.clone(),
         epoch: manifest.epoch,

@@ -25,7 +25,7 @@ pub(super) struct Source<V> {
     /// The GC threshold of the range in that view.
     threshold: Timestamp,
     head: Head,
-    /// The spans that are still to be cut. The first of the two holds the range-local state.
+    /// The spans that are still to be cut.
     rest: Vec<Span>,
     /// The last key of each table that is cut.
     tables: Vec<Vec<u8>>,
@@ -55,7 +55,7 @@ impl<V: View> Source<V> {
         Self {
             view,
             threshold: if planted(Mutant::SnapshotSkipsRetained) { Timestamp::MAX } else { threshold },
-            rest: head.spans().to_vec(),
+            rest: head.spans(),
             head,
             tables: Vec::new(),
             list,
@@ -91,11 +91,11 @@ impl<V: View> Source<V> {
     /// Cuts the next table. Returns its size, or zero if there is none.
     pub(super) fn cut(&mut self, settings: &Settings) -> Result<u64, EngineError> {
         loop {
-            let (is_local, Some(rest)) = (self.rest.len() == 2, self.rest.first_mut()) else { return Ok(0) };
+            let Some(rest) = self.rest.first_mut() else { return Ok(0) };
             if let Some(cut) = table::cut(&self.view, rest, self.threshold, settings.table_bytes)? {
                 rest.start = behind(&cut.last);
                 let bytes = cut.content.size();
-                self.add(is_local, cut);
+                self.add(cut);
                 return Ok(bytes);
             }
             self.rest.remove(0);
@@ -105,7 +105,8 @@ impl<V: View> Source<V> {
         }
     }
 
-    fn add(&mut self, is_local: bool, Cut { last, content, .. }: Cut) {
+    fn add(&mut self, Cut { last, content, .. }: Cut) {
+        let is_local = self.head.is_local(&last);
         let listed = Listed { is_local, last, bytes: content.size(), hash: content.hash() };
         listing::add_table(&listed, &mut self.list);
         self.remember(self.tables.len(), content);

@@ -7,6 +7,7 @@ use storage::key::local_span;
 use super::SnapshotWorker;
 use super::range::{Follower, RangeSnapshots, Surroundings};
 use crate::mutant::{Mutant, planted};
+use crate::range::stored_intents;
 use crate::replica::{SnapshotEvent, StoreFault};
 use crate::snapshot::Stage;
 use crate::snapshot::pace::Urgency;
@@ -72,6 +73,9 @@ impl<E: Engine> SnapshotWorker<E> {
     }
 
     fn clear(&mut self, ranges: Vec<RangeId>, mut spans: Vec<Span>) -> Result<(), StoreFault> {
+        for versions in spans.clone() {
+            spans.extend(stored_intents(&self.engine.view().in_passing(), &versions)?);
+        }
         for &range in &ranges {
             // A new one has nothing in progress, and finds what the old one has left.
             self.exporting -= self.ranges.remove(&range).map_or(0, |old| old.is_exporting().into());

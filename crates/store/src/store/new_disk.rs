@@ -5,15 +5,16 @@ use std::sync::Arc;
 use raft::{BaseWrite, ClusterId, Configuration, HardState, LogWrite, NodeId, RangeId, WriteSeq};
 use storage::FIRST_RANGE;
 use storage::engine::{Engine, Span};
-use storage::key::{Tag, user_span};
+use storage::key::{Tag, all_intents_span, user_span};
 use storage::log_store::{DiskIdentity, LogBatch, LogItem, LogStore, LogStoreError};
 
 use super::disk::mirror;
+use crate::command::intent::Holder;
 use crate::range::NewCluster;
 use crate::replica::StoreFault;
 
 /// Writes the first state and the empty logs of all replicas that `member` has in a new cluster, durably. `log` must be
-/// empty. Of `engine`, only the versions in these ranges remain. `boot` is the last boot counter of the disk.
+/// empty. Of `engine`, only the versions and intents of these ranges remain. `boot` is the last boot counter of the disk.
 ///
 /// # Errors
 /// The disk has failed, or the cluster has no such member. The call can be repeated with another empty log.
@@ -45,9 +46,19 @@ pub fn initialize_disk<S: LogStore, E: Engine>(
     Ok(log.write(&LogBatch { items })?)
 }
 
-/// Returns the spans of all range-local state, and of the keys that a node has no range for.
+/// Returns the spans of all range-local state, of the intents without a holder, and of the keys that a node has no range
+/// for.
 fn unneeded(cluster: &NewCluster, me: NodeId) -> Vec<Span> {
     let mut spans = vec![Span { start: vec![Tag::Local as u8], end: vec![Tag::Local as u8 + 1] }];
+    let holders = cluster.ranges.iter().filter(|of| of.members.is_voter(me)).flat_map(|of| &of.holders);
+    let (mut kept, mut rest): (Vec<_>, _) =
+        (holders.flat_map(Holder::intent_spans).collect(), all_intents_span());
+    kept.sort_unstable_by(|one, other| one.start.cmp(&other.start));
+    for Span { start, end } in kept {
+        spans.push(Span { start: std::mem::replace(&mut rest.start, end), end: start });
+    }
+    spans.push(rest);
+    spans.retain(|span| !span.is_empty());
     for of in cluster.ranges.iter().filter(|of| !of.members.is_voter(me)) {
         // The engine compacts each span on its own.
         let Span { start, end } = user_span(&of.bounds.start, &of.bounds.end);

@@ -14,6 +14,8 @@ impl ClusterVersion {
     pub const ACCESS: ClusterVersion = ClusterVersion(3);
     /// The oldest version at which this program serves requests, and that the programs of its peers must support.
     pub const MIN_SUPPORTED: ClusterVersion = ClusterVersion(12);
+    /// From this version on, transactions can stage their changes as intents.
+    pub const INTENTS: ClusterVersion = ClusterVersion(13);
     /// The newest version that this program supports.
-    pub const NEWEST: ClusterVersion = ClusterVersion(12);
+    pub const NEWEST: ClusterVersion = ClusterVersion(13);
 }

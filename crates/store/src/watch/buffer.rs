@@ -107,6 +107,14 @@ impl Buffer {
         self.bytes
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.events.len()
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Self::new(self.memory.clone());
+    }
+
     pub(super) fn oldest(&self) -> Option<&Event> {
         self.events.first().map(|shared| &shared.event)
     }

@@ -3,6 +3,9 @@
 //! Its *frontier* is the timestamp up to which it has every event, in its buffer or sent. A watch that follows the feeds
 //! raises it in rounds: it waits until all of its feeds have reached its newest event. One that is behind first joins
 //! the feeds, and then reads what they had already passed.
+//!
+//! A staged commit may have more events than fit into memory. The watch then first reads all that comes before it, and
+//! sends its events page by page, in the order of their keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,6 +57,8 @@ pub(super) struct Stream {
     pass: Option<Pass>,
     /// Whether that pass has run out of room for values.
     keys_only: bool,
+    /// The timestamp of a commit that has to be sent page by page.
+    large: Option<Timestamp>,
     round: Option<Round>,
     /// A checkpoint that has to be sent even without events, and since when.
     owed: Option<(Timestamp, Time)>,
@@ -74,6 +79,7 @@ impl Stream {
             follows: false,
             pass: None,
             keys_only: false,
+            large: None,
             round: None,
             owed: None,
             responded_at: None,
@@ -111,9 +117,37 @@ impl Stream {
         }
     }
 
+    /// Returns the timestamp up to which the buffered events may be sent.
+    fn sendable(&self) -> Timestamp {
+        let paged = self.large.filter(|large| self.pass.as_ref().is_some_and(|pass| pass.until() == *large));
+        paged.unwrap_or(self.frontier)
+    }
+
     /// Returns the next event to send, if the frontier has reached it.
     pub(super) fn next_event(&self) -> Option<&Event> {
-        self.buffer.oldest().filter(|oldest| oldest.version <= self.frontier)
+        self.buffer.oldest().filter(|oldest| oldest.version <= self.sendable())
+    }
+
+    /// Begins the next pass towards a large commit, or the one over it.
+    fn approach_large(&mut self) {
+        self.large.take_if(|large| *large <= self.frontier);
+        let Some(large) = self.large.filter(|_| self.pass.is_none()) else { return };
+        let until = if self.frontier < large.previous() { large.previous() } else { large };
+        (self.pass, self.keys_only) = (Some(Pass::new(self.keys.clone(), self.frontier, until)), false);
+    }
+
+    /// Drops the buffer if it has nothing but a commit that no single write could make, and that is not being sent yet.
+    fn drop_large(&mut self, limits: &Limits) -> Option<Timestamp> {
+        let most = limits.batch_operations.saturating_add(limits.delete_range_keys);
+        let large = self.buffer.oldest()?.version;
+        let is_large =
+            self.buffer.len() > most && self.buffer.newest()?.version == large && large > self.sendable();
+        if !is_large || planted(Mutant::LargeCommitBuffered) {
+            return None;
+        }
+        self.buffer.clear();
+        self.large = Some(large);
+        Some(large)
     }
 
     pub(super) fn need(&self) -> Need {
@@ -152,7 +186,7 @@ impl Stream {
     }
 
     /// Keeps the buffer within `bytes`. Returns whether events were dropped, so that it has to leave the feeds.
-    pub(super) fn limit(&mut self, bytes: usize) -> bool {
+    pub(super) fn limit(&mut self, bytes: usize, limits: &Limits) -> bool {
         if self.buffer.bytes() <= bytes {
             return false;
         }
@@ -160,12 +194,11 @@ impl Stream {
         if self.pass.is_some() && !std::mem::replace(&mut self.keys_only, true) {
             self.buffer.omit_values();
         }
-        let Some(dropped) = self.buffer.truncate(bytes).filter(|_| !planted(Mutant::DropKeepsFrontier))
-        else {
-            return false;
-        };
+        let dropped = self.buffer.truncate(bytes).filter(|_| !planted(Mutant::DropKeepsFrontier));
+        let Some(dropped) = self.drop_large(limits).or(dropped) else { return false };
         self.frontier = self.frontier.min(dropped.previous());
         self.pass.iter_mut().for_each(|pass| pass.shorten(dropped.previous()));
+        self.approach_large();
         true
     }
 
@@ -175,7 +208,7 @@ impl Stream {
 
     /// Asks for the values of its next response, or else for the next page of its pass.
     pub(super) fn take_turn(&self, id: WatchId, settings: &Settings, requests: &mut Requests) {
-        let mut next = self.buffer.next_page(self.frontier, &settings.limits).peekable();
+        let mut next = self.buffer.next_page(self.sendable(), &settings.limits).peekable();
         if next.peek().is_none() {
             // It does not wait for locks, because that would hold up the turns of others.
             let pass = self.closing.as_ref().or(self.pass.as_ref());
@@ -209,6 +242,7 @@ impl Stream {
         self.add(&events.map(|event| memory.share(event)).collect::<Vec<_>>());
         if self.pass.take_if(|pass| pass.is_complete()).is_some() {
             self.frontier = self.frontier.max(until);
+            self.approach_large();
         }
         // A long pass must not look like a broken stream.
         self.is_heartbeat_due |=
@@ -246,7 +280,7 @@ impl Stream {
         until: Timestamp,
     ) -> Response {
         let limits = Limits { page_bytes: limits.page_bytes.min(memory_budget), ..*limits };
-        let next = self.buffer.next_page(self.frontier.min(until), &limits);
+        let next = self.buffer.next_page(self.sendable().min(until), &limits);
         let count =
             next.take_while(|shared| !matches!(shared.event.content, Content::Omitted { .. })).count();
         let events = self.buffer.pop(count);

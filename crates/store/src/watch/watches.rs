@@ -375,7 +375,8 @@ impl Watches {
             for &id in watches {
                 let Some(stream) = self.by_id.get_mut(&id).and_then(Watch::stream) else { continue };
                 stream.add(&events);
-                overflowed.extend(stream.limit(self.settings.buffer_bytes).then_some(id));
+                overflowed
+                    .extend(stream.limit(self.settings.buffer_bytes, &self.settings.limits).then_some(id));
                 self.due.insert(id);
             }
         }
@@ -388,7 +389,7 @@ impl Watches {
         let Some(stream) = watch.stream() else { return };
         let (has_advanced, has_overflowed) = (
             stream.passed(page, &self.memory, now, &self.settings),
-            stream.limit(self.settings.buffer_bytes),
+            stream.limit(self.settings.buffer_bytes, &self.settings.limits),
         );
         if has_advanced {
             watch.advanced(now);
@@ -413,7 +414,7 @@ impl Watches {
                 let Some(watch) = self.by_id.get_mut(&id) else { continue };
                 let is_waiting = watch.waits_since.is_some();
                 let Some(stream) = watch.stream() else { continue };
-                let has_overflowed = stream.limit(bytes);
+                let has_overflowed = stream.limit(bytes, &self.settings.limits);
                 // What is left is one transaction. Its values can be read again when they are needed.
                 if stream.buffered_bytes() > bytes && (!is_waiting || stream.need() == Need::Feeds) {
                     stream.omit_values();

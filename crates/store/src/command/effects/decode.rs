@@ -100,6 +100,8 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
             Body::Bookmark { bookmark: Box::new(reader.bookmark()?), expires: reader.timestamp()? }
         }
         kind::ETCD => Body::Etcd(Box::new(reader.etcd_update()?)),
+        kind::STAGE => Body::Stage(Box::new(reader.staged()?)),
+        kind::RESOLVE_INTENTS => Body::ResolveIntents(Box::new(reader.resolved_intents()?)),
         kind::BARRIER => Body::Barrier(reader.number()?),
         kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },

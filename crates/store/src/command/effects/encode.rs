@@ -89,6 +89,8 @@ fn write(effects: &Effects, out: &mut impl Sink) {
             writer.owner(*owner);
         }
         Body::Etcd(update) => writer.etcd_update(update),
+        Body::Stage(staged) => writer.staged(staged),
+        Body::ResolveIntents(resolved) => writer.resolved_intents(resolved),
         Body::Barrier(barrier) => writer.number(*barrier),
         Body::ReleaseHold { id } => writer.number(*id),
         Body::SetClusterVersion { version } => writer.number(u64::from(version.0)),
@@ -116,6 +118,8 @@ fn kind_of(body: &Body) -> u8 {
         Body::Hold { owner: Some(_), .. } => kind::OWNED_HOLD,
         Body::Bookmark { .. } => kind::BOOKMARK,
         Body::Etcd(_) => kind::ETCD,
+        Body::Stage(_) => kind::STAGE,
+        Body::ResolveIntents(_) => kind::RESOLVE_INTENTS,
         Body::Barrier(_) => kind::BARRIER,
         Body::SetPolicy { .. } => kind::SET_POLICY,
         Body::ReleaseHold { .. } => kind::RELEASE_HOLD,

@@ -88,6 +88,8 @@ mod kind {
     /// [`SET_LAYOUT`], followed by regions.
     pub const SET_LAYOUT_WITH_REGIONS: u8 = 35;
     pub const ETCD: u8 = 36;
+    pub const STAGE: u8 = 37;
+    pub const RESOLVE_INTENTS: u8 = 38;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

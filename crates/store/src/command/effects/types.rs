@@ -10,6 +10,7 @@ use storage::Ttl;
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
 use crate::command::etcd;
+use crate::command::intent::{ResolvedIntents, Staged};
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
@@ -135,6 +136,10 @@ pub enum Body {
     Barrier(u64),
     /// Changes the etcd keyspace. Only in the first range.
     Etcd(Box<etcd::Update>),
+    /// Stores intents, or locks spans.
+    Stage(Box<Staged>),
+    /// Turns intents into versions, or discards them.
+    ResolveIntents(Box<ResolvedIntents>),
 }
 
 /// A key that has changed since it was read.

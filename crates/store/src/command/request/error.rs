@@ -5,6 +5,7 @@ use keys::Timestamp;
 use raft::{NodeId, RangeId};
 use thiserror::Error;
 
+use crate::command::intent::LockOwner;
 use crate::types::ClusterVersion;
 
 fn leader_hint(leader: Option<NodeId>) -> String {
@@ -73,6 +74,15 @@ pub enum RequestError {
         range: RangeId,
         /// The last timestamp at which reads pass the lock.
         readable_at: Timestamp,
+    },
+    /// An open owner has staged a lock that is in the way, or its intents cannot be resolved yet. Nothing was done.
+    #[error(
+        "a key is locked by the open transaction with the record \"{}\": retry once that has ended",
+        owner.record.escape_ascii()
+    )]
+    LockedBy {
+        /// The owner.
+        owner: LockOwner,
     },
     /// The versions at the requested timestamp may be gone.
     #[error("timestamp {timestamp} is too old: the oldest that can still be read is {oldest}")]

@@ -15,17 +15,19 @@ pub use error::RequestError;
 pub use limits::Limits;
 pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
 pub use requester::Requester;
+pub(crate) use write::VERSION_BYTES;
 pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use keys::Timestamp;
+use keys::{Bounds, Timestamp};
 use raft::{LogIndex, Time};
 use storage::Ttl;
 
 use crate::command::bookmark::Bookmark;
 use crate::command::etcd;
+use crate::command::intent::{LockOwner, Stage};
 use crate::command::layout::LayoutChange;
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
 
@@ -63,6 +65,15 @@ pub enum Request {
         priority: Priority,
         /// A key of the range.
         key: Bytes,
+    },
+    /// Take locks and store changes for a staged commit.
+    Stage(Box<Stage>),
+    /// Resolve a page of the intents of an owner that has ended.
+    Resolve {
+        /// The owner.
+        owner: LockOwner,
+        /// Where to look for them.
+        keys: Bounds,
     },
     /// Take a step for a transaction. Only stores send this to each other.
     TxnStep(Box<Message>),
@@ -147,6 +158,7 @@ impl Request {
     pub(crate) fn size(&self) -> usize {
         match self {
             Request::Etcd(command) => command.size(),
+            Request::Stage(stage) => stage.size(),
             _ => self.write().map_or(0, Write::size),
         }
     }
@@ -242,6 +254,20 @@ pub enum Response {
         /// Where the span goes on in another range, which needs a claim of its own.
         resume: Option<Bytes>,
     },
+    /// Locks were taken.
+    Staged {
+        /// When they were. It can be read.
+        timestamp: Timestamp,
+        /// Whether the check of a key has failed, now or when the attempt first staged it.
+        has_conflict: bool,
+        /// The first key that is not locked yet, if there is one.
+        resume: Option<Bytes>,
+    },
+    /// No committed change of the owner is left unresolved from the start of the span up to `resume`.
+    Resolved {
+        /// Where to go on, unless the whole span is done.
+        resume: Option<Bytes>,
+    },
     /// The answer to [`Request::TxnStep`].
     TxnStep(Box<TxnStep>),
     /// A session was opened. Its id is its timestamp.
@@ -275,6 +301,8 @@ impl Response {
             | Response::KeptAlive(_)
             | Response::Begun(_)
             | Response::Claimed { .. }
+            | Response::Staged { .. }
+            | Response::Resolved { .. }
             | Response::Session(_)
             | Response::Hold { .. }
             | Response::Done => 0,

@@ -52,6 +52,8 @@ impl Request {
             Request::KeepAlive(lease) => Some(KeyPosition::at(&lease.key)),
             Request::Claim { access, .. } => Some(KeyPosition::at(&access.keys.start)),
             Request::TxnStep(message) => Some(KeyPosition::at(&message.to)),
+            Request::Stage(stage) => Some(KeyPosition::at(stage.first_key())),
+            Request::Resolve { keys, .. } => Some(KeyPosition::at(&keys.start)),
             Request::Begin
             | Request::CatchUp
             | Request::ChangeLayout(_)

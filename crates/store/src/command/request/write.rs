@@ -7,7 +7,7 @@ use storage::Ttl;
 use crate::command::transaction::Priority;
 
 /// About how many bytes a version takes on disk beyond its key and its value.
-const VERSION_BYTES: usize = 32;
+pub(crate) const VERSION_BYTES: usize = 32;
 
 /// One attempt at a numbered write of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use keys::{Bounds, KeyPosition, LOWEST_KEY};
 
+use crate::command::intent::behind;
 use crate::command::request::{Condition, Operation, Test, Write};
 
 /// One key, or a span of keys.
@@ -36,6 +37,18 @@ impl Keys {
     /// Returns where they go on beyond `bounds`, if they do.
     pub(crate) fn beyond(&self, bounds: &Bounds) -> Option<Bytes> {
         self.end.as_ref().filter(|end| bounds.end_before(end)).map(|_| bounds.end.clone())
+    }
+}
+
+impl From<&Bounds> for Keys {
+    fn from(span: &Bounds) -> Self {
+        Self { start: span.start.clone(), end: Some(span.end.clone()) }
+    }
+}
+
+impl From<&Keys> for Bounds {
+    fn from(Keys { start, end }: &Keys) -> Self {
+        Self { start: start.clone(), end: end.clone().unwrap_or_else(|| behind(start)) }
     }
 }
 

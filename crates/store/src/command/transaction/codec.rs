@@ -11,6 +11,7 @@ use keys::{Bounds, Timestamp};
 use raft::NodeId;
 
 use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, TxnStep, Vote};
+use crate::command::intent::Verdict;
 use crate::command::request::limited::LIMITED;
 use crate::command::request::{Condition, Operation, RequestError, Test, Write};
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
@@ -30,6 +31,12 @@ const IN_THE_FUTURE: u8 = 11;
 const DISK_RESERVE: u8 = 12;
 const SPANS_RANGES: u8 = 13;
 const UNAVAILABLE: u8 = 14;
+// Only intents lead to the following, so no older program gets them.
+const LOCKED_BY: u8 = 15;
+const READ_RECORD: u8 = 16;
+const OPEN: u8 = 17;
+const COMMITTED: u8 = 18;
+const MISSING: u8 = 19;
 
 // Tests.
 const EXISTS: u8 = 1;
@@ -67,10 +74,7 @@ impl<S: Sink> Writer<'_, S> {
         self.timestamp(commit.transaction);
         self.sized(&commit.anchor);
         self.timestamp(commit.timestamp);
-        self.list(&commit.parts, |out, bounds| {
-            out.sized(&bounds.start);
-            out.sized(&bounds.end);
-        });
+        self.spans(&commit.parts);
     }
 
     pub(crate) fn message(&mut self, message: &Message) {
@@ -123,6 +127,20 @@ impl<S: Sink> Writer<'_, S> {
                 }
             }
             TxnStep::Vote(Vote::Refused(error)) => self.refusal(error),
+            TxnStep::ReadRecord => self.byte(READ_RECORD),
+            TxnStep::Verdict(Verdict::Open(through)) => {
+                self.byte(OPEN);
+                self.timestamp(*through);
+            }
+            TxnStep::Verdict(Verdict::Committed { at, attempt }) => {
+                self.byte(COMMITTED);
+                self.timestamp(*at);
+                self.number((*attempt).into());
+            }
+            TxnStep::Verdict(Verdict::Missing(at)) => {
+                self.byte(MISSING);
+                self.timestamp(*at);
+            }
         }
     }
 
@@ -202,6 +220,10 @@ impl<S: Sink> Writer<'_, S> {
                 self.byte(SPANS_RANGES);
                 self.sized(boundary);
             }
+            RequestError::LockedBy { owner } => {
+                self.byte(LOCKED_BY);
+                self.lock_owner(owner);
+            }
             _ => self.byte(UNAVAILABLE),
         }
     }
@@ -263,6 +285,12 @@ impl Reader<'_> {
                     Found::Conflict(self.sized()?)
                 },
             })),
+            READ_RECORD => TxnStep::ReadRecord,
+            OPEN => TxnStep::Verdict(Verdict::Open(self.timestamp()?)),
+            COMMITTED => {
+                TxnStep::Verdict(Verdict::Committed { at: self.timestamp()?, attempt: self.small_number()? })
+            }
+            MISSING => TxnStep::Verdict(Verdict::Missing(self.timestamp()?)),
             kind => TxnStep::Vote(Vote::Refused(self.refusal(kind)?)),
         };
         Ok(Message { transaction, from, to, step })
@@ -314,6 +342,7 @@ impl Reader<'_> {
             }
             DISK_RESERVE => RequestError::DiskReserve { nodes: self.list(|from| from.number().map(NodeId))? },
             SPANS_RANGES => RequestError::SpansRanges { boundary: self.sized()? },
+            LOCKED_BY => RequestError::LockedBy { owner: self.lock_owner()? },
             UNAVAILABLE => RequestError::NoLeader,
             found => return Err(Malformed::UnknownFlag { found }),
         })

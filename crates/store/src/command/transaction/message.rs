@@ -4,14 +4,15 @@ use bytes::Bytes;
 use keys::Timestamp;
 
 use super::Priority;
+use crate::command::intent::Verdict;
 use crate::command::request::{RequestError, Write};
 
 /// A message between two ranges. It is addressed by keys, so that it finds its way after a split.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Message {
-    /// The id of the transaction.
+    /// The id of the transaction, or the version at which the owner of intents was opened.
     pub transaction: Timestamp,
-    /// The anchor, or the first key of a range with a lock.
+    /// The anchor or the record of the owner, or the first key of a range with a lock.
     pub from: Bytes,
     /// The other of the two.
     pub to: Bytes,
@@ -39,6 +40,10 @@ pub enum TxnStep {
     Resolve(Option<Timestamp>),
     /// The committed transaction has no lock left from the sender's key up to this end.
     Resolved(Bytes),
+    /// Asks for a linearizable read of an owner's record.
+    ReadRecord,
+    /// The answer to that.
+    Verdict(Verdict),
 }
 
 /// What one range, or several together, say about their part of a write.
@@ -85,10 +90,15 @@ impl Vote {
     /// Returns the vote for an error, unless the error passes by itself. The coordinator then repeats its message.
     #[must_use]
     pub fn refusing(error: RequestError) -> Option<Self> {
-        use RequestError::{DiskReserve, InTheFuture, SpansRanges, TooLarge, TooOld};
+        use RequestError::{DiskReserve, InTheFuture, LockedBy, SpansRanges, TooLarge, TooOld};
         matches!(
             error,
-            TooLarge { .. } | TooOld { .. } | InTheFuture { .. } | DiskReserve { .. } | SpansRanges { .. }
+            TooLarge { .. }
+                | TooOld { .. }
+                | InTheFuture { .. }
+                | DiskReserve { .. }
+                | SpansRanges { .. }
+                | LockedBy { .. }
         )
         .then_some(Vote::Refused(error))
     }

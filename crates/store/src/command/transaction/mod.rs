@@ -83,6 +83,14 @@ pub struct TransactionCounters {
     pub locks_cleared: u64,
     /// Claims that nobody released in time.
     pub claims_expired: u64,
+    /// Intents that were staged.
+    pub intents_staged: u64,
+    /// Intents that were turned into versions.
+    pub intents_committed: u64,
+    /// Intents that were removed without a version.
+    pub intents_discarded: u64,
+    /// Requests that were refused because of an open owner.
+    pub locked_out: u64,
 }
 
 impl std::ops::AddAssign for TransactionCounters {
@@ -98,6 +106,10 @@ impl std::ops::AddAssign for TransactionCounters {
             locks_left: self.locks_left + other.locks_left,
             locks_cleared: self.locks_cleared + other.locks_cleared,
             claims_expired: self.claims_expired + other.claims_expired,
+            intents_staged: self.intents_staged + other.intents_staged,
+            intents_committed: self.intents_committed + other.intents_committed,
+            intents_discarded: self.intents_discarded + other.intents_discarded,
+            locked_out: self.locked_out + other.locked_out,
         };
     }
 }

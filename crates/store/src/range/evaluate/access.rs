@@ -55,6 +55,8 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::Claim { .. }
             | Request::ReleaseClaims { .. }
             | Request::TxnStep(_)
+            | Request::Stage(_)
+            | Request::Resolve { .. }
             | Request::Split { .. }
             | Request::Unpin { .. }
             | Request::ChangeLayout(_)

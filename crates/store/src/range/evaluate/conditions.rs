@@ -29,7 +29,17 @@ impl<E: Engine> Evaluator<'_, E> {
         write: &Write,
         clock: &mut impl TimestampSource,
     ) -> Result<(), RequestError> {
-        let Some((first, last)) = write.snapshots().min().zip(write.snapshots().max()) else { return Ok(()) };
+        let snapshots = write.snapshots().min().zip(write.snapshots().max());
+        snapshots.map_or(Ok(()), |(first, last)| self.check_read_between(first, last, clock))
+    }
+
+    /// The same for reads at timestamps from `first` to `last`.
+    pub(super) fn check_read_between(
+        &self,
+        first: Timestamp,
+        last: Timestamp,
+        clock: &mut impl TimestampSource,
+    ) -> Result<(), RequestError> {
         // Deletions below the threshold leave no trace.
         let (oldest, latest) = (self.state.gc_threshold(), clock.next(self.overlay.timestamp()));
         if first < oldest && !planted(Mutant::OldSnapshotCommits) {

@@ -12,15 +12,20 @@ mod fingerprint;
 mod layout;
 mod lease;
 mod lookup;
+mod obstruction;
 mod operations;
 mod prescan;
+mod resolve_intents;
 mod session;
 mod session_use;
 mod split;
+mod stage;
 mod system;
 mod transaction;
 
+pub(crate) use obstruction::Obstruction;
 pub use prescan::Prescan;
+pub(crate) use resolve_intents::Wanted;
 pub use system::Tick;
 pub(crate) use transaction::Voted;
 

@@ -95,7 +95,7 @@ impl<E: Engine> Evaluator<'_, E> {
         within("a bound of a span of keys", start.len().max(end.len()), self.limits.key_bytes + 1)
     }
 
-    fn check_value(&self, value: &Bytes) -> Result<usize, RangeError> {
+    pub(super) fn check_value(&self, value: &Bytes) -> Result<usize, RangeError> {
         within("a value", value.len(), self.limits.value_bytes)?;
         Ok(value.len())
     }

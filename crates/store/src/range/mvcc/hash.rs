@@ -8,12 +8,12 @@ use storage::engine::{Cursor, Span, View};
 use storage::key::{Local, decode_value, etcd, local, local_span, split_version, user_span};
 
 use crate::command::etcd::EventId;
-use crate::range::StateError;
 use crate::range::etcd::{Index, revisions_in};
 use crate::range::gc::threshold_in;
 use crate::range::state::codec;
+use crate::range::{StateError, stored_intents};
 
-/// Returns the hash of a range in `view`. It covers all range-local state, and the user data that can be read at the GC
+/// Returns the hash of a range in `view`. It covers all range-local state, the intents, and the user data that can be read at the GC
 /// threshold or above.
 ///
 /// # Errors
@@ -30,7 +30,9 @@ pub fn state_hash<V: View>(view: &V, range: RangeId) -> Result<[u8; 32], StateEr
     } else {
         add_all(&mut hash, view, &own)?;
     }
-    each_readable(view, &user_span(&descriptor.start, &descriptor.end), threshold, |key, value| {
+    let versions = user_span(&descriptor.start, &descriptor.end);
+    stored_intents(view, &versions)?.iter().try_for_each(|span| add_all(&mut hash, view, span))?;
+    each_readable(view, &versions, threshold, |key, value| {
         add(&mut hash, key, value);
         Ok(())
     })?;

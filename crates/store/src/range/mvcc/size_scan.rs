@@ -1,13 +1,14 @@
-//! Finds the size and the middle of a range by reading its versions, in steps. The engine's estimates cannot tell which
+//! Finds the size and the middle of a range by reading its versions and intents, in steps. The engine's estimates cannot tell which
 //! keys its large values belong to.
 
 use std::cmp::Reverse;
 
 use bytes::Bytes;
 use keys::Timestamp;
-use storage::engine::{Cursor, Span, View};
+use storage::engine::{Span, View};
 use storage::key::{decode_version, versions_span};
 
+use super::merged::Merged;
 use crate::range::{Histogram, StateError, effort};
 
 /// A pass that finds enough has about this many buckets.
@@ -38,9 +39,13 @@ impl SizeScan {
     }
 
     /// Reads about `budget` versions, of which large ones count as several. Returns whether the pass has ended.
-    pub(crate) fn step(&mut self, view: &impl View, budget: usize) -> Result<bool, StateError> {
-        let mut cursor = view.cursor(&self.rest);
-        cursor.seek(&self.rest.start)?;
+    pub(crate) fn step(
+        &mut self,
+        view: &impl View,
+        intents: &[Span],
+        budget: usize,
+    ) -> Result<bool, StateError> {
+        let mut cursor = Merged::new(view, &self.rest, intents)?;
         let (mut spent, mut buffer) = (0, Vec::new());
         while let Some((version, value)) = cursor.entry() {
             let (key, timestamp) = decode_version(version, &mut buffer)?;
@@ -68,7 +73,7 @@ impl SizeScan {
                 // One key may have millions of versions.
                 cursor.seek(&versions_span(&self.key).end)?;
             } else {
-                cursor.next()?;
+                cursor.advance()?;
             }
         }
         Ok(true)
@@ -133,7 +138,7 @@ mod tests {
         }
         engine.write(batch).unwrap();
         let mut scan = SizeScan::new(user_span(b"", b""), enough);
-        while !scan.step(&engine.view(), 3).unwrap() {}
+        while !scan.step(&engine.view(), &[], 3).unwrap() {}
         (scan.bytes(), scan.middle())
     }
 
@@ -153,9 +158,9 @@ mod tests {
             engine.write(batch).unwrap();
         };
         ["b", "d", "f"].into_iter().for_each(|key| put(&mut scan, key));
-        assert!(!scan.step(&engine.view(), 1).unwrap());
+        assert!(!scan.step(&engine.view(), &[], 1).unwrap());
         ["a", "c", "e"].into_iter().for_each(|key| put(&mut scan, key));
-        assert!(scan.step(&engine.view(), 10).unwrap());
+        assert!(scan.step(&engine.view(), &[], 10).unwrap());
         assert_eq!(scan.current_bytes(), 600);
     }
 
@@ -176,7 +181,7 @@ mod tests {
                     engine.write(batch).unwrap();
                     scan.changed(&[key], Timestamp(at), if is_new { 100 } else { -100 });
                 }
-                if scan.step(&engine.view(), budget).unwrap() {
+                if scan.step(&engine.view(), &[], budget).unwrap() {
                     break;
                 }
             }

@@ -14,6 +14,7 @@
 //! bookmark   = name timestamp content
 //! lease      = version ttl
 //! locked     = lock [ttls]
+//! held spans = spans
 //! policy     = version content
 //! term       = number
 //! barrier    = number
@@ -34,6 +35,7 @@ use super::{Applied, Descriptor, Hold, Lease, Merging, Policy, RangeKind, Record
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Description;
 use crate::command::effects::{Ceiling, Fingerprint};
+use crate::command::intent::{Holder, KeySet};
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Lock};
@@ -414,4 +416,21 @@ pub(crate) fn encode_commit(commit: &Commit) -> Bytes {
 
 pub(crate) fn decode_commit(what: Local, value: &Bytes) -> Result<Commit, StateError> {
     decoded(what, value, |from| from.commit())
+}
+
+pub(crate) fn encode_holder(holder: &Holder) -> Bytes {
+    encoded(128, |out| out.holder(holder))
+}
+
+/// Decodes a holder without its locked spans.
+pub(crate) fn decode_holder(what: Local, value: &Bytes) -> Result<Holder, StateError> {
+    decoded(what, value, |from| from.holder())
+}
+
+pub(crate) fn encode_held_spans(spans: &KeySet) -> Bytes {
+    encoded(spans.bytes(), |out| out.spans(spans.spans()))
+}
+
+pub(crate) fn decode_held_spans(what: Local, value: &Bytes) -> Result<KeySet, StateError> {
+    decoded(what, value, |from| from.key_set())
 }

@@ -88,6 +88,13 @@ impl RangeState {
             Local::Commit(id) => {
                 self.commits.insert(id, codec::decode_commit(what, value)?);
             }
+            Local::Holder(_) => self.holders.insert(codec::decode_holder(what, value)?),
+            Local::HeldSpans(id) => {
+                // Holders sort before their spans.
+                let cause = Malformed::NotCanonical { what: "spans without their holder" };
+                let holder = self.holders.get_mut(id).ok_or(StateError::Local { what, cause })?;
+                holder.spans = codec::decode_held_spans(what, value)?;
+            }
             Local::EtcdRevisions => self.etcd.load_revisions(value)?,
             Local::EtcdLease(id) => self.etcd.load_lease(id, value)?,
             Local::SessionWrite(..) | Local::Followed | Local::Leases | Local::EtcdSwept => {}

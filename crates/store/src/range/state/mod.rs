@@ -20,6 +20,7 @@ use super::{FIRST_USER_RANGE, RangeKind};
 use crate::command::bookmark::Bookmark;
 use crate::command::directory::Directory;
 use crate::command::effects::{Ceiling, Effects, Fingerprint};
+use crate::command::intent::Holders;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
 use crate::command::transaction::{Commit, Locks};
@@ -207,6 +208,7 @@ pub struct RangeState {
     pub(super) terms: BTreeMap<LogIndex, Term>,
     pub(super) locks: Locks,
     pub(super) commits: BTreeMap<Timestamp, Commit>,
+    pub(super) holders: Holders,
     pub(super) leases: BTreeMap<Bytes, Lease>,
     pub(super) lease_bytes: usize,
     pub(super) etcd: EtcdState,
@@ -238,6 +240,7 @@ impl RangeState {
             terms: BTreeMap::new(),
             locks: Locks::default(),
             commits: BTreeMap::new(),
+            holders: Holders::default(),
             leases: BTreeMap::new(),
             lease_bytes: 0,
             etcd: EtcdState::default(),
@@ -381,6 +384,12 @@ impl RangeState {
     #[must_use]
     pub fn commits(&self) -> &BTreeMap<Timestamp, Commit> {
         &self.commits
+    }
+
+    /// Returns the transactions that have staged locks.
+    #[must_use]
+    pub fn holders(&self) -> &Holders {
+        &self.holders
     }
 
     /// Returns the leases by key.

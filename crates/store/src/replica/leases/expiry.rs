@@ -107,6 +107,7 @@ impl Replica {
                 }
             }
         }
+        let keys = self.without_staged_locks(context, keys)?;
         let mut keys = self.take_turn_to_expire(context, keys, out);
         keys.truncate(fitting(keys.iter(), limits));
         self.propose_unasked(context, |evaluator, clock| evaluator.expire(keys, clock))?;

@@ -104,6 +104,7 @@ impl Replica {
             let Some(call) = self.let_through(context, call, out) else { continue };
             let Some(lease) = lease_of(&call).cloned() else { continue };
             let Some(call) = self.wait_for_writers(context, call, &lease.key, out) else { continue };
+            let Some(call) = self.pass_intents(context, call, out)? else { continue };
             let current = match self.overlay() {
                 Some(overlay) if !planted(Mutant::AliveAfterExpiry) => overlay.lease(&self.state, &lease.key),
                 _ => self.state.leases().get(&lease.key).copied(),

@@ -11,6 +11,7 @@ use storage::engine::Engine;
 
 use crate::command::control::{Fence, TimestampBlock, TimestampRequest};
 use crate::command::effects::MergeStep;
+use crate::command::intent::LockOwner;
 use crate::command::request::{Call, Consistency, Operation, Query, Request, RequestError, Token};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
@@ -30,6 +31,8 @@ pub(in crate::replica) enum Job {
     KeepAlives,
     /// Deleting the keys whose leases have run out by then.
     Expiry,
+    /// Resolving the intents of an owner that are wanted by then.
+    ResolveIntents(LockOwner),
 }
 
 impl Job {
@@ -228,6 +231,7 @@ impl Replica {
             Job::Call(call) => self.pending.refuse(call.token, error, out),
             Job::KeepAlives => self.refuse_keep_alives(&error, out),
             Job::Expiry => self.expiry_dequeued(),
+            Job::ResolveIntents(owner) => drop(self.resolution_dequeued(&owner)),
             Job::Maintenance | Job::Merge(..) | Job::ForgetCommits => {}
         }
     }
@@ -292,6 +296,7 @@ impl Replica {
             Job::ForgetCommits => self.forget_commits(context)?,
             Job::KeepAlives => self.renew_leases(context, out)?,
             Job::Expiry => self.expire_leases(context, out)?,
+            Job::ResolveIntents(owner) => self.resolve_wanted(context, &owner, out)?,
             Job::Merge(fence, step) => self.take_merge_step(context, fence, step)?,
         }
         if let Some(jobs) = self.jobs() {

@@ -7,7 +7,7 @@ use storage::engine::Engine;
 
 use super::Job;
 use crate::command::control::TimestampBlock;
-use crate::command::request::{Call, Request, Test};
+use crate::command::request::{Call, Condition, Operation, Request, Test, Write};
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
@@ -33,9 +33,19 @@ impl Job {
         let knows_session =
             write.attempt.is_none_or(|attempt| system.sessions().contains_key(&attempt.session));
         !write.conditions.iter().any(|condition| needs_present(&condition.test))
+            && (!may_decide(write, state) || planted(Mutant::DecisionTakesPrefetched))
             && (knows_session || planted(Mutant::PrefetchedMissesSession))
             && state.descriptor().crossed_by(write).is_none()
     }
+}
+
+/// Returns whether a write may be the decision of a staged commit, which has to be later than all of its intents. It
+/// replaces a lease with a value that stays.
+fn may_decide(write: &Write, state: &RangeState) -> bool {
+    write.conditions.iter().any(|Condition { key, test }| {
+        state.leases().get(key).is_some_and(|lease| *test == Test::VersionIs(lease.version))
+            && write.operations.iter().any(|of| matches!(of, Operation::Put { key: put, .. } if put == key))
+    })
 }
 
 impl Replica {

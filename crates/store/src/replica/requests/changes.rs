@@ -2,7 +2,7 @@
 //!
 //! A page says that its keys get no further change at or below its *closed timestamp*. Timestamps rise along the log,
 //! so that holds for the applied one on any replica. A higher one is closed like a [snapshot read](super::leader_read).
-//! Either way, only a lock can still become an older version.
+//! Either way, only a lock or an intent can still become an older version.
 
 use std::time::Duration;
 
@@ -11,13 +11,14 @@ use storage::engine::Engine;
 
 use super::polls::Poll;
 use crate::command::request::{
-    Changes, Consistency, LONGEST_WAIT, RequestError, Response, Token, check_span,
+    Call, Changes, Consistency, LONGEST_WAIT, Query, RequestError, Response, Token, check_span,
 };
 use crate::command::transaction::{Access, Keys};
 use crate::mutant::{Mutant, planted};
-use crate::range::RangeState;
 use crate::range::read::changes_page;
+use crate::range::{RangeState, Wanted};
 use crate::replica::error::refusal;
+use crate::replica::txn::Visible;
 use crate::replica::{Context, Outbox, Replica, StoreFault};
 
 /// Returns the timestamp above which a lock may still change some of these keys, if there is such a lock.
@@ -61,14 +62,31 @@ impl Replica {
         let range = self.state.descriptor().bounds();
         // No key changes in an empty interval, whatever its range.
         let is_empty = until.is_some_and(|until| until <= after);
-        let is_cut = range.end_before(&changes.keys.end) && !is_empty && !planted(Mutant::ClosesBeyondBounds);
+        let mut is_cut =
+            range.end_before(&changes.keys.end) && !is_empty && !planted(Mutant::ClosesBeyondBounds);
         let end = if is_cut { &range.end } else { &changes.keys.end };
         let keys = Bounds { start: changes.keys.start.clone(), end: end.clone() };
-        let (within, mut looked_at) = (Changes { keys, ..*changes }, 0);
+        let (mut within, mut looked_at) = (Changes { keys, ..*changes }, 0);
 
         let locked = locked_above(&self.state, &within.keys);
         let closed =
             until.unwrap_or(self.state.applied().timestamp).min(locked.unwrap_or(Timestamp::MAX)).max(after);
+        if closed > after && !self.state.holders().is_empty() && !planted(Mutant::ClosesOverIntents) {
+            // At a fixed timestamp, later entries cannot hold it up again.
+            let fixed = Consistency::Snapshot(until.unwrap_or(closed));
+            let again = || Call::read(token, Query::Changes(changes.clone()), fixed);
+            match self.visible(
+                context,
+                &Wanted { keys: within.keys.clone(), reverse: false },
+                closed,
+                again,
+                out,
+            )? {
+                Visible::All => {}
+                Visible::Until(bound) => (within.keys.end, is_cut) = (bound, true),
+                Visible::Nothing => return Ok(0),
+            }
+        }
         let limits = &context.settings.limits;
         let mut page =
             match changes_page(context.engine, &self.recent, &within, closed, limits, &mut looked_at) {
@@ -95,8 +113,8 @@ impl Replica {
             leadership.polls.add(context, poll, out);
             return Ok(looked_at);
         }
-        page.ends_range = *page.resume.as_ref().unwrap_or(end) == range.end;
-        page.resume = page.resume.or(is_cut.then_some(range.end));
+        page.ends_range = *page.resume.as_ref().unwrap_or(&within.keys.end) == range.end;
+        page.resume = page.resume.or(is_cut.then_some(within.keys.end));
         out.respond(token, Response::Changes(page));
         Ok(looked_at)
     }

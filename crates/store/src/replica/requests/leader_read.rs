@@ -95,6 +95,7 @@ impl Replica {
         let on = if planted(Mutant::ReadMissesInFlight) { LogIndex::ZERO } else { overlay.affecting(&query) };
         let is_unconfirmed = match query {
             Query::Changes(_) => planted(Mutant::ClosesUnconfirmed),
+            Query::Get { .. } if token >= Token::FIRST_OWN && planted(Mutant::RecordReadUnconfirmed) => true,
             Query::Get { .. } | Query::Scan(_) => planted(Mutant::ReadWithoutLeadership),
         };
         if is_unconfirmed && on <= self.state.applied().position.index {

@@ -8,6 +8,7 @@ use raft::Time;
 
 use super::changes::locked_above;
 use crate::command::request::{Call, Changes, Consistency, Query, Token};
+use crate::mutant::{Mutant, planted};
 use crate::range::{AppliedChange, RangeState};
 use crate::replica::{Context, Outbox};
 
@@ -41,7 +42,8 @@ impl Poll {
         let changed = applied.iter().filter(|change| keys.contains(&change.key));
         let first = changed.map(|change| change.version).min();
         // It moves along, so that the changes of other keys cannot push it out of the recent ones.
-        let limits = [locked, first.map(Timestamp::previous)].into_iter().flatten();
+        let staged = state.holders().changing_above(keys).filter(|_| !planted(Mutant::PollPassesIntents));
+        let limits = [locked, staged, first.map(Timestamp::previous)].into_iter().flatten();
         *after = limits.fold(state.applied().timestamp, Ord::min).max(*after);
         first.is_some()
     }

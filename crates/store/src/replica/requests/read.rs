@@ -323,7 +323,7 @@ impl Replica {
         };
         match read {
             Ok(response) => match &self.locks_over(query, consistency, &response)[..] {
-                [] => out.respond(token, response),
+                [] => self.respond_unless_hidden(context, token, (query, consistency), response, out)?,
                 locks => {
                     self.read_after(context, locks, token, Read { query: query.clone(), consistency }, out)
                 }

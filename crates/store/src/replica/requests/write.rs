@@ -94,6 +94,18 @@ impl Replica {
                     refused => refused,
                 }
             }
+            Request::Stage(ref stage) => {
+                match self.evaluate(context, |evaluator, _| evaluator.check_stage(stage))? {
+                    Ok(()) => return self.schedule(context, call, out),
+                    refused => refused,
+                }
+            }
+            Request::Resolve { ref owner, ref keys } => {
+                match self.evaluate(context, |evaluator, _| evaluator.check_resolve(owner, keys))? {
+                    Ok(()) => return self.schedule(context, call, out),
+                    refused => refused,
+                }
+            }
             ref request => {
                 let Some(write) = request.write() else { return self.schedule(context, call, out) };
                 match self.evaluate(context, |evaluator, _| Ok(evaluator.prescan(write)))? {
@@ -152,6 +164,7 @@ impl Replica {
         let Some(call) = self.take_turn(context, call, out) else {
             return if needs_age { self.pass_age(context) } else { Ok(()) };
         };
+        let Some(call) = self.pass_intents(context, call, out)? else { return Ok(()) };
         if let Some(block) = block.filter(|_| self.coordinates(context, &call.request)) {
             return self.coordinate(context, call, block.timestamp, prescan.as_ref(), out);
         }
@@ -175,6 +188,8 @@ impl Replica {
                 Ok(())
             }
             Request::TxnStep(message) => self.take_step(context, token, &message, prescan.as_ref(), out)?,
+            Request::Stage(stage) => self.stage(context, token, &stage, out)?,
+            Request::Resolve { owner, keys } => self.resolve_span(context, token, &owner, keys, out)?,
             Request::CatchUp => self.confirm(context, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
             Request::Write(write) => self.write(context, token, write, prescan.as_ref(), out)?,
             Request::Settle { attempt, key } => self.settle(context, token, &attempt, &key)?,

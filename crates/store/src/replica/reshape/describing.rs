@@ -120,7 +120,7 @@ impl Replica {
                 is_pinned: now.1,
                 may_merge,
                 bytes,
-                stored_bytes: context.engine.estimate(&[self.state.span()])?.stored_bytes_of(bytes),
+                stored_bytes: context.engine.estimate(&self.state.data_spans())?.stored_bytes_of(bytes),
                 load,
             });
         }

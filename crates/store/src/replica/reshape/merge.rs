@@ -114,8 +114,11 @@ impl Replica {
     fn may_take<L, E>(&self, context: &Context<'_, L, E>, step: MergeStep) -> bool {
         let (Some(overlay), Some(system)) = (self.overlay(), context.system) else { return false };
         let has_many_leases = self.state.leases().len() > context.settings.limits.leases / 2;
+        let has_intents = !overlay.holders().is_empty() && !planted(Mutant::FreezesWithIntents);
         match (step, self.state.merging()) {
-            (MergeStep::Begin { .. } | MergeStep::Freeze { .. }, _) if has_many_leases => false,
+            (MergeStep::Begin { .. } | MergeStep::Freeze { .. }, _) if has_many_leases || has_intents => {
+                false
+            }
             (MergeStep::Begin { .. }, None) => self.is_in_directory(context),
             (MergeStep::Commit { .. } | MergeStep::Abort, Some(Merging::Left { .. })) => true,
             (MergeStep::Freeze { epoch, .. }, None) => {

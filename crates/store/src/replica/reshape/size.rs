@@ -17,7 +17,7 @@ use storage::key::{decode_version, version_prefix};
 
 use crate::mutant::{Mutant, planted};
 use crate::range::gc::Sweep;
-use crate::range::{AppliedChange, Histogram, SizeScan, StateError, middle_key};
+use crate::range::{AppliedChange, AppliedIntent, Histogram, SizeScan, StateError, middle_key};
 use crate::replica::{Context, Outbox, Replica, StoreFault, SweepPriority};
 
 /// At least one part in so many of the limit is written between two scans.
@@ -31,7 +31,8 @@ const DOUBTED_PART: u64 = 10;
 /// The histogram ends once compactions have dropped one part in so many of the range.
 const BLURRED_PART: u64 = 16;
 
-/// What a replica knows about the size of its range: that of the keys and values of all versions, in bytes.
+/// What a replica knows about the size of its range: that of the keys and values of all versions and intents, in
+/// bytes.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Size {
     /// The current size. Until the first scan, it starts from a guess.
@@ -94,6 +95,14 @@ impl Size {
         for change in changes {
             self.written += change.stored_bytes;
             self.changed(&change.key, change.version, change.stored_bytes.cast_signed());
+        }
+    }
+
+    /// Counts the intents that were stored or removed.
+    pub(in crate::replica) fn intents_applied(&mut self, intents: &[AppliedIntent]) {
+        for intent in intents.iter().filter(|_| !planted(Mutant::IntentsNotCounted)) {
+            self.written += intent.bytes.max(0).cast_unsigned();
+            self.changed(&intent.key, intent.holder, intent.bytes);
         }
     }
 
@@ -202,7 +211,7 @@ impl Replica {
     ) -> Result<u64, StoreFault> {
         let bytes = match self.size.bytes.or(reported) {
             Some(bytes) => bytes,
-            None => context.engine.estimate(&[self.state.span()])?.content_bytes,
+            None => context.engine.estimate(&self.state.data_spans())?.content_bytes,
         };
         Ok(*self.size.bytes.insert(bytes))
     }
@@ -256,7 +265,7 @@ impl Replica {
                 let may_be_over = self.size.counted().is_none_or(|bytes| bytes > limit);
                 if may_be_over && *written > room.max(limit / LEAST_PART)
                     || self.size.may_be_too_low()
-                    || is_unknown && context.engine.estimate(&[self.state.span()])?.stored_bytes > limit
+                    || is_unknown && context.engine.estimate(&self.state.data_spans())?.stored_bytes > limit
                 {
                     self.begin_scan(context, out);
                 }
@@ -282,16 +291,16 @@ impl Replica {
             // Later, it would seem that this step has counted what is already gone.
             self.gc.count_dropped(context, &self.state, &mut self.size)?;
         }
-        let (span, size) = (self.state.span(), &mut self.size);
+        let (span, intents, size) = (self.state.span(), self.state.intent_spans(), &mut self.size);
         if let Progress::Checking { above, estimated, scanned } = &mut size.progress {
-            if above.step(&context.engine.view().in_passing(), budget)? {
+            if above.step(&context.engine.view().in_passing(), &intents, budget)? {
                 let key = if above.is_partial() { estimated } else { scanned };
                 size.progress = Progress::Splitting(key.clone());
             }
             return Ok(true);
         }
         let Progress::Scanning(scan) = &mut size.progress else { return Ok(false) };
-        if !scan.step(&context.engine.view().in_passing(), budget)? {
+        if !scan.step(&context.engine.view().in_passing(), &intents, budget)? {
             return Ok(true);
         }
         let middle = scan.middle().filter(|_| scan.bytes() > split_limit(context));

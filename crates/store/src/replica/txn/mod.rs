@@ -8,12 +8,18 @@
 //!   resolver     in the range of the anchor: tells the others about a commit until they have resolved their locks
 //!   participant  in the other ranges: writes and resolves locks, and asks about them
 //!   stranded     locks whose anchor does not answer
+//!   staging      staged commits: stores and resolves intents, and keeps writes from passing them
+//!   hidden       reads that meet intents
+//!   owners       reads the records of their owners, and resolves the intents of those that have ended
 //! ```
 
 mod claims;
 mod coordinator;
+mod hidden;
+mod owners;
 mod participant;
 mod resolver;
+mod staging;
 mod stranded;
 mod waiting;
 
@@ -25,11 +31,14 @@ use storage::engine::Engine;
 
 use self::claims::Claims;
 use self::coordinator::Coordination;
+pub(super) use self::hidden::Visible;
+use self::owners::Owners;
 use self::participant::LockProbe;
 use self::resolver::Resolution;
 use self::waiting::Waiters;
 use super::requests::{HeldResponse, Refused};
 use super::{Context, Outbox, Replica, StoreFault};
+use crate::command::intent::LockOwner;
 use crate::command::request::{Response, Token};
 use crate::command::transaction::{Message, Priority, TxnStep};
 use crate::mutant::{Mutant, planted};
@@ -57,6 +66,7 @@ pub(super) struct Transactions {
     committed: BTreeMap<Timestamp, Resolution>,
     /// What is known about the locks in this range.
     probes: BTreeMap<Timestamp, LockProbe>,
+    owners: Owners,
     /// When the next round of timeouts and repeated messages is due.
     due: Time,
 }
@@ -94,6 +104,8 @@ impl Replica {
         let (overlay, own) = (self.overlay()?, &self.leadership.as_ref()?.transactions);
         let is_idle = overlay.locks().is_empty()
             && self.state.commits().is_empty()
+            && overlay.holders().is_empty()
+            && own.owners.is_empty()
             && own.waiters.is_empty()
             && own.claims.is_empty()
             && own.wanted.is_empty()
@@ -105,11 +117,15 @@ impl Replica {
     }
 
     /// Does a round if one is due.
-    pub(super) fn tend_transactions<L, E>(&mut self, context: &Context<'_, L, E>, out: &mut Outbox) {
+    pub(super) fn tend_transactions<L, E: Engine>(
+        &mut self,
+        context: &Context<'_, L, E>,
+        out: &mut Outbox,
+    ) -> Result<(), StoreFault> {
         let now = context.now.time;
         let is_due = self.transactions_due().is_some_and(|due| due <= now);
-        let Some(leadership) = self.leadership.as_mut().filter(|_| is_due) else { return };
-        let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return };
+        let Some(leadership) = self.leadership.as_mut().filter(|_| is_due) else { return Ok(()) };
+        let (Some(overlay), own) = (&leadership.overlay, &mut leadership.transactions) else { return Ok(()) };
         own.due = now + context.settings.raft.heartbeat;
         // Time that is spent waiting here does not count against a claim.
         for owner in own.waiters.priorities().chain(own.undecided.values().map(|of| of.priority)) {
@@ -123,6 +139,7 @@ impl Replica {
         own.tend_undecided(now, out);
         own.tend_commits(&self.state, out);
         own.tend_locks(&self.state, overlay, out);
+        self.tend_owners(context, out)
     }
 
     /// Acts on the entries that were applied.
@@ -144,7 +161,9 @@ impl Replica {
         self.follow_role(context, out);
         let transaction = message.transaction;
         match message.step {
-            TxnStep::Prepare(..) | TxnStep::Inquire { .. } | TxnStep::Resolve(_) => return Some(message),
+            TxnStep::Prepare(..) | TxnStep::Inquire { .. } | TxnStep::Resolve(_) | TxnStep::ReadRecord => {
+                return Some(message);
+            }
             TxnStep::Vote(vote) if self.transactions()?.undecided.contains_key(&transaction) => {
                 self.transactions()?.count_vote(context, transaction, &message.from, vote, out);
             }
@@ -155,6 +174,10 @@ impl Replica {
             }
             TxnStep::Blocked => self.transactions()?.told_blocked(transaction, out),
             TxnStep::Undecided(timestamp) => self.transactions()?.told_undecided(transaction, timestamp, out),
+            TxnStep::Verdict(verdict) => {
+                let owner = LockOwner { record: message.from, opened: transaction };
+                self.leadership.as_mut()?.transactions.told_verdict(&self.state, &owner, verdict, out);
+            }
             TxnStep::Resolved(end) => {
                 self.transactions()?.told_resolved(transaction, &message.from, end, out)
             }
@@ -179,7 +202,12 @@ impl Replica {
                 self.answer_inquiry(context, message.transaction, *aborts, out)?.map(Some)
             }
             TxnStep::Resolve(committed) => self.resolve(context, message.transaction, *committed, out)?,
-            TxnStep::Vote(_) | TxnStep::Blocked | TxnStep::Undecided(_) | TxnStep::Resolved(_) => Ok(None),
+            TxnStep::Vote(_)
+            | TxnStep::Blocked
+            | TxnStep::Undecided(_)
+            | TxnStep::Resolved(_)
+            | TxnStep::ReadRecord
+            | TxnStep::Verdict(_) => Ok(None),
         };
         Ok(answer.map(|answer| match answer {
             None => out.respond(token, Response::Done),

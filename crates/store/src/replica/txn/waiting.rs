@@ -36,6 +36,10 @@ pub(super) enum Obstacle {
     Claim(Priority),
     /// The decision of this transaction, which is another attempt at the same write.
     Attempt(Timestamp),
+    /// A read of the record of the owner with this number, which shows whether it is open at a timestamp.
+    Verdict(u64, Timestamp),
+    /// The next entry that resolves intents of the owner with this number.
+    Resolution(u64),
     /// The next round, by which this node may have learned of a split.
     Round,
 }
@@ -60,6 +64,7 @@ impl Call {
         match &self.request {
             Request::Write(write) => write.priority,
             Request::Claim { priority, .. } => Some(*priority),
+            Request::Stage(stage) => Some(stage.priority(self.token)),
             Request::TxnStep(message) => match message.step {
                 TxnStep::Prepare(priority, _) => Some(priority),
                 _ => None,
@@ -109,12 +114,17 @@ impl Waiters {
 
     /// Routes the requests again whose obstacle is gone, the oldest first.
     pub(super) fn wake(&mut self, is_gone: impl Fn(Obstacle) -> bool, out: &mut Outbox) {
+        out.router.returned.extend(self.take_all(is_gone));
+    }
+
+    /// Removes the requests whose obstacle is gone, the oldest first.
+    pub(super) fn take_all(&mut self, is_gone: impl Fn(Obstacle) -> bool) -> Vec<Call> {
         let mut woken = Vec::new();
         for (_, mut calls) in self.by_obstacle.extract_if(.., |obstacle, _| is_gone(*obstacle)) {
             calls.sort_by_key(Call::priority);
             woken.append(&mut calls);
         }
-        out.router.returned.extend(self.released(woken));
+        self.released(woken)
     }
 
     /// Removes some of the requests that wait for an obstacle.
@@ -189,7 +199,7 @@ impl Transactions {
 }
 
 impl Replica {
-    /// Returns a write or a claim if no other transaction is in its way. Otherwise it waits.
+    /// Returns a write, a stage or a claim if no other transaction is in its way. Otherwise it waits.
     pub(in crate::replica) fn take_turn<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -207,6 +217,9 @@ impl Replica {
         let accesses = match (&call.request, call.request.write()) {
             (_, Some(write)) => merged(write.accesses().filter_map(|access| access.within(&bounds))),
             (Request::Claim { access, .. }, _) => access.within(&bounds).into_iter().collect(),
+            (Request::Stage(stage), _) if !planted(Mutant::StagePassesLocks) => {
+                merged(stage.accesses().filter_map(|access| access.within(&bounds)))
+            }
             _ => return Some(call),
         };
         let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
@@ -217,8 +230,14 @@ impl Replica {
         let has_lock = transaction.is_some_and(|id| overlay.locks().get(id).is_some());
         let is_step = matches!(call.request, Request::TxnStep(_));
         let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
-        let mut obstacle =
-            own.claims.ahead_of(priority, &accesses).max(wanted).filter(|_| !has_lock).map(Obstacle::Claim);
+        // A stage takes real locks, so it needs no turn.
+        let heeds_claims = !has_lock && !matches!(call.request, Request::Stage(_));
+        let mut obstacle = own
+            .claims
+            .ahead_of(priority, &accesses)
+            .max(wanted)
+            .filter(|_| heeds_claims)
+            .map(Obstacle::Claim);
         if obstacle.is_none() && !planted(Mutant::WriteIgnoresLocks) {
             let locks = accesses.iter().flat_map(|access| overlay.locks().colliding(access));
             for lock in locks.filter(|lock| Some(lock.transaction) != transaction) {
@@ -317,7 +336,7 @@ impl Replica {
             Obstacle::Outcome(transaction) => self.state.locks().get(transaction).is_none(),
             Obstacle::Claim(owner) => !own.claims.has(owner) && !own.wanted.has(owner),
             Obstacle::Attempt(transaction) => !own.undecided.contains_key(&transaction),
-            Obstacle::Round => false,
+            Obstacle::Verdict(..) | Obstacle::Resolution(_) | Obstacle::Round => false,
         };
         own.waiters.wake(is_gone, out);
     }

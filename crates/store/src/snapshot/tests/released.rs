@@ -16,7 +16,7 @@ fn files(sender: &Node) -> (BTreeMap<String, Bytes>, Bytes) {
     let (view, mut files) = (sender.engine.view(), BTreeMap::new());
     let head = Head::of(&view, RANGE, meta(sender.applied()), SUPPORTED).unwrap();
     let (threshold, block_bytes) = (sender.state.gc_threshold(), SETTINGS.block_bytes);
-    let [local, user] = head.spans().map(|mut rest: Span| {
+    let [local, user] = <[Span; 2]>::try_from(head.spans()).unwrap().map(|mut rest: Span| {
         let mut tables = Vec::new();
         while let Some(cut) = table::cut(&view, &rest, threshold, SETTINGS.table_bytes).unwrap() {
             let Cut { first, last, entries, content } = cut;

@@ -1,4 +1,4 @@
-//! Requests that no client has made: the steps of two-phase commit, splits, and changes of the layout.
+//! Requests that no client has made: the steps of two-phase commit, reads of records, splits, and changes of the layout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +7,7 @@ use keys::Timestamp;
 use raft::{RangeId, Target};
 
 use super::admission::Admission;
+use crate::command::intent::Verdict;
 use crate::command::request::{self, Response, Token};
 use crate::command::transaction::{Message, TxnStep, Vote};
 use crate::replica::Settings;
@@ -36,6 +37,7 @@ enum Kind {
     Prepare,
     Inquire { aborts: bool },
     Resolve,
+    ReadRecord,
 }
 
 impl InternalRequests {
@@ -56,6 +58,7 @@ impl InternalRequests {
         let kind = match message.step {
             TxnStep::Prepare(..) => Kind::Prepare,
             TxnStep::Inquire { aborts } => Kind::Inquire { aborts },
+            TxnStep::ReadRecord => Kind::ReadRecord,
             _ => Kind::Resolve,
         };
         let (from, to) = (message.from.clone(), message.to.clone());
@@ -86,6 +89,9 @@ impl InternalRequests {
         let OpenStep { transaction, kind, sender, from, to } = open;
         let step = match response {
             Ok(Response::TxnStep(step)) => *step,
+            Ok(Response::Value { timestamp, found }) => {
+                TxnStep::Verdict(Verdict::of(transaction, timestamp, found.as_ref()))
+            }
             Err(error) if kind == Kind::Prepare => TxnStep::Vote(Vote::refusing(error)?),
             _ => return None,
         };

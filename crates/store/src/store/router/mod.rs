@@ -219,7 +219,7 @@ impl<L: LogReader, E: Engine> Store<L, E> {
 fn may_be_delayed(request: &Request) -> bool {
     match request {
         Request::Etcd(command) => matches!(**command, Command::Txn(_) | Command::Import(..)),
-        _ => matches!(request, Request::Write(_)),
+        _ => matches!(request, Request::Write(_) | Request::Stage(_) | Request::Resolve { .. }),
     }
 }
 

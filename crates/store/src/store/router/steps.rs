@@ -2,6 +2,7 @@
 //! back.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use keys::KeyPosition;
 use raft::{RangeId, Target};
@@ -9,7 +10,7 @@ use storage::engine::Engine;
 use storage::log_store::LogReader;
 
 use crate::command::control::ControlMessage;
-use crate::command::request::{Call, Request, Token};
+use crate::command::request::{Call, Consistency, Query, Request, Token};
 use crate::command::transaction::{Message, TxnStep};
 use crate::mutant::{Mutant, planted};
 use crate::replica::Now;
@@ -55,7 +56,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
     }
 
     fn send_step(&mut self, now: Now, to: Target, message: Message) {
-        if to == self.peers.me() {
+        if to == self.peers.me() || planted(Mutant::OldAnswerEndsOwner) && message.step == TxnStep::ReadRecord
+        {
             self.take_step(now, to, Box::new(message));
         } else {
             self.outbox.network.control_messages.push((to, ControlMessage::Transaction(Box::new(message))));
@@ -83,7 +85,15 @@ impl<L: LogReader, E: Engine> Store<L, E> {
             return;
         };
         if let Some(token) = self.internal.admit(sender, range, &message, &self.settings) {
-            self.outbox.router.returned.push(Call::new(token, Request::TxnStep(message)));
+            self.outbox.router.returned.push(match message.step {
+                TxnStep::ReadRecord if planted(Mutant::OldAnswerEndsOwner) => {
+                    Call::read(token, Query::Get { key: message.to }, Consistency::Stale(Duration::MAX))
+                }
+                TxnStep::ReadRecord => {
+                    Call::read(token, Query::Get { key: message.to }, Consistency::Linearizable)
+                }
+                _ => Call::new(token, Request::TxnStep(message)),
+            });
         }
     }
 

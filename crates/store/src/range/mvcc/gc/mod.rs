@@ -63,9 +63,11 @@ pub(crate) fn compaction_threshold<E: Engine>(
     } else {
         flushed_threshold(engine, range)?
     };
-    // An old lock can still become a version below the threshold, and shadow one that a view needs.
+    // An old lock or intent can still become a version below the threshold, and shadow one that a view needs.
     let locks = state.locks().iter().filter(|_| !planted(Mutant::DropsBelowLock));
-    Ok(Some(locks.map(|lock| lock.written_at).fold(threshold, Timestamp::min)))
+    let holders = state.holders().iter().filter(|of| of.has_changes() && !planted(Mutant::DropsBelowIntents));
+    let lowest = locks.map(|lock| lock.written_at).chain(holders.map(|holder| holder.id));
+    Ok(Some(lowest.fold(threshold, Timestamp::min)))
 }
 
 /// Returns the threshold in a view.

@@ -11,9 +11,9 @@ mod rows;
 mod scan;
 
 pub(crate) use changes::changes_page;
-pub(crate) use point::Current;
 pub use point::Versions;
-pub(in crate::range) use point::{find, last_change, newest, size};
+pub(crate) use point::{Current, newest};
+pub(in crate::range) use point::{find, last_change, last_version, size};
 pub use read_timestamp::{Admission, admit};
 pub(in crate::range) use rows::{Changed, FoundRow, Left, first_change, forward};
 

@@ -96,6 +96,16 @@ pub(crate) fn size(versions: &impl Versions, key: &[u8]) -> Result<Option<usize>
     find(versions, key, Timestamp::MAX, || Ok(()), |_, value, _| value.len())
 }
 
+/// Returns the newest version of a key, and the length of its value unless it is a tombstone.
+pub(crate) fn last_version(
+    versions: &impl Versions,
+    key: &[u8],
+) -> Result<Option<(Timestamp, Option<usize>)>, StateError> {
+    seek(versions, key, Timestamp::MAX, |version, stored| {
+        Ok(Some((version, decode_value(stored)?.map(<[u8]>::len))))
+    })
+}
+
 /// Returns the newest version of a key if it was set or deleted after `since`, which must not be below the GC
 /// threshold.
 pub(crate) fn last_change(
