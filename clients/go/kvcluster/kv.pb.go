@@ -21,6 +21,124 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What must be true of the key when it is locked.
+type StagedKey_Check int32
+
+const (
+	// Nothing.
+	StagedKey_CHECK_NONE StagedKey_Check = 0
+	// It was neither set nor deleted after `since`.
+	StagedKey_CHECK_UNCHANGED StagedKey_Check = 1
+	// It has a value.
+	StagedKey_CHECK_EXISTS StagedKey_Check = 2
+	// It has no value.
+	StagedKey_CHECK_ABSENT StagedKey_Check = 3
+)
+
+// Enum value maps for StagedKey_Check.
+var (
+	StagedKey_Check_name = map[int32]string{
+		0: "CHECK_NONE",
+		1: "CHECK_UNCHANGED",
+		2: "CHECK_EXISTS",
+		3: "CHECK_ABSENT",
+	}
+	StagedKey_Check_value = map[string]int32{
+		"CHECK_NONE":      0,
+		"CHECK_UNCHANGED": 1,
+		"CHECK_EXISTS":    2,
+		"CHECK_ABSENT":    3,
+	}
+)
+
+func (x StagedKey_Check) Enum() *StagedKey_Check {
+	p := new(StagedKey_Check)
+	*p = x
+	return p
+}
+
+func (x StagedKey_Check) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StagedKey_Check) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[0].Descriptor()
+}
+
+func (StagedKey_Check) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[0]
+}
+
+func (x StagedKey_Check) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StagedKey_Check.Descriptor instead.
+func (StagedKey_Check) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55, 0}
+}
+
+// What the owner does with the key.
+type StagedKey_Intent int32
+
+const (
+	// Invalid.
+	StagedKey_INTENT_UNSPECIFIED StagedKey_Intent = 0
+	// It keeps others from deleting the key.
+	StagedKey_INTENT_KEY_SHARE StagedKey_Intent = 1
+	// It keeps others from setting or deleting the key.
+	StagedKey_INTENT_SHARE StagedKey_Intent = 2
+	// It sets the key when it commits.
+	StagedKey_INTENT_PUT StagedKey_Intent = 3
+	// It deletes the key when it commits.
+	StagedKey_INTENT_DELETE StagedKey_Intent = 4
+)
+
+// Enum value maps for StagedKey_Intent.
+var (
+	StagedKey_Intent_name = map[int32]string{
+		0: "INTENT_UNSPECIFIED",
+		1: "INTENT_KEY_SHARE",
+		2: "INTENT_SHARE",
+		3: "INTENT_PUT",
+		4: "INTENT_DELETE",
+	}
+	StagedKey_Intent_value = map[string]int32{
+		"INTENT_UNSPECIFIED": 0,
+		"INTENT_KEY_SHARE":   1,
+		"INTENT_SHARE":       2,
+		"INTENT_PUT":         3,
+		"INTENT_DELETE":      4,
+	}
+)
+
+func (x StagedKey_Intent) Enum() *StagedKey_Intent {
+	p := new(StagedKey_Intent)
+	*p = x
+	return p
+}
+
+func (x StagedKey_Intent) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StagedKey_Intent) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[1].Descriptor()
+}
+
+func (StagedKey_Intent) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[1]
+}
+
+func (x StagedKey_Intent) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StagedKey_Intent.Descriptor instead.
+func (StagedKey_Intent) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55, 1}
+}
+
 // How fresh a read must be. Reads without it are linearizable. It is rejected if no level is set.
 type Consistency struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1936,7 +2054,7 @@ type WriteRequest struct {
 	ClaimsOnConflict bool `protobuf:"varint,5,opt,name=claims_on_conflict,json=claimsOnConflict,proto3" json:"claims_on_conflict,omitempty"`
 	// For kv-sql: the write stores a little in order to free more, as dropping a table does. While disks are low on space,
 	// such writes may use a small part of the reserve, and then get `disk_reserve` like any other. It may set only keys of
-	// SQL, and without a TTL. A write that only deletes does not need this.
+	// SQL. A write that only deletes does not need this.
 	FreesSpace bool `protobuf:"varint,6,opt,name=frees_space,json=freesSpace,proto3" json:"frees_space,omitempty"`
 	// Reserved. Must be empty.
 	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
@@ -3539,6 +3657,480 @@ func (*RaiseBarrierResponse) Descriptor() ([]byte, []int) {
 	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{53}
 }
 
+// A transaction that stages its changes. It opens by putting its record with a TTL, under a key that is never used
+// again, and keeps that lease alive. Its locks end only through the record:
+//
+//   - While the record has the version `opened`, the owner is open.
+//   - A later version commits the owner at that timestamp. The first four bytes of the value, big-endian, name the attempt
+//     whose changes count. A shorter value commits nothing. This Write must test for the version `opened`.
+//   - Without a record, the owner is aborted. So delete a committed record only after Kv.Resolve has confirmed every span
+//     in which it has staged changes, and do not put it again.
+type LockOwner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key of the record. It must be a key of SQL that no lock covers.
+	Record []byte `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// The version that the opening put gave it.
+	Opened        uint64 `protobuf:"varint,2,opt,name=opened,proto3" json:"opened,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockOwner) Reset() {
+	*x = LockOwner{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockOwner) ProtoMessage() {}
+
+func (x *LockOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
+func (*LockOwner) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *LockOwner) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *LockOwner) GetOpened() uint64 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+// A key to lock, with a check and an intent.
+type StagedKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The check.
+	Check StagedKey_Check `protobuf:"varint,2,opt,name=check,proto3,enum=kvcluster.v1.StagedKey_Check" json:"check,omitempty"`
+	// The intent. Required.
+	Intent StagedKey_Intent `protobuf:"varint,3,opt,name=intent,proto3,enum=kvcluster.v1.StagedKey_Intent" json:"intent,omitempty"`
+	// The new value, for INTENT_PUT.
+	Value         []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedKey) Reset() {
+	*x = StagedKey{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedKey) ProtoMessage() {}
+
+func (x *StagedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedKey.ProtoReflect.Descriptor instead.
+func (*StagedKey) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *StagedKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *StagedKey) GetCheck() StagedKey_Check {
+	if x != nil {
+		return x.Check
+	}
+	return StagedKey_CHECK_NONE
+}
+
+func (x *StagedKey) GetIntent() StagedKey_Intent {
+	if x != nil {
+		return x.Intent
+	}
+	return StagedKey_INTENT_UNSPECIFIED
+}
+
+func (x *StagedKey) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// Keys that others must neither set nor delete, whether they exist or not.
+type StagedSpan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Start of the span (inclusive).
+	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	// End of the span (exclusive).
+	End           []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedSpan) Reset() {
+	*x = StagedSpan{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedSpan) ProtoMessage() {}
+
+func (x *StagedSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedSpan.ProtoReflect.Descriptor instead.
+func (*StagedSpan) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *StagedSpan) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *StagedSpan) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+// The request of Kv.Stage. It has either keys or spans.
+type StageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The owner. Required.
+	Owner *LockOwner `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
+	Attempt uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The timestamp at which the keys were read, for CHECK_UNCHANGED.
+	Since uint64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	// As in a WriteRequest. A request without puts does not need this.
+	FreesSpace bool `protobuf:"varint,4,opt,name=frees_space,json=freesSpace,proto3" json:"frees_space,omitempty"`
+	// The keys, in ascending order. As many as a write may have operations.
+	Keys []*StagedKey `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The spans, in ascending order and without overlaps. At most 1,024.
+	Spans []*StagedSpan `protobuf:"bytes,6,rep,name=spans,proto3" json:"spans,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StageRequest) Reset() {
+	*x = StageRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageRequest) ProtoMessage() {}
+
+func (x *StageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageRequest.ProtoReflect.Descriptor instead.
+func (*StageRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *StageRequest) GetOwner() *LockOwner {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+func (x *StageRequest) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *StageRequest) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *StageRequest) GetFreesSpace() bool {
+	if x != nil {
+		return x.FreesSpace
+	}
+	return false
+}
+
+func (x *StageRequest) GetKeys() []*StagedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *StageRequest) GetSpans() []*StagedSpan {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *StageRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.Stage.
+type StageResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the locks were taken. It can be used as a snapshot timestamp.
+	Timestamp uint64 `protobuf:"varint,1,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	// Whether the check of a key has failed, now or when this attempt first staged it.
+	HasConflict bool `protobuf:"varint,2,opt,name=has_conflict,json=hasConflict,proto3" json:"has_conflict,omitempty"`
+	// Present if the keys from here on are not locked yet. Repeat the request with only those.
+	Resume        []byte `protobuf:"bytes,3,opt,name=resume,proto3,oneof" json:"resume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StageResponse) Reset() {
+	*x = StageResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageResponse) ProtoMessage() {}
+
+func (x *StageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageResponse.ProtoReflect.Descriptor instead.
+func (*StageResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *StageResponse) GetTimestamp() uint64 {
+	if x != nil {
+		return x.Timestamp
+	}
+	return 0
+}
+
+func (x *StageResponse) GetHasConflict() bool {
+	if x != nil {
+		return x.HasConflict
+	}
+	return false
+}
+
+func (x *StageResponse) GetResume() []byte {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+// The request of Kv.Resolve.
+type ResolveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The owner. Required.
+	Owner *LockOwner `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Start of the span (inclusive).
+	Start []byte `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
+	// End of the span (exclusive).
+	End []byte `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveRequest) Reset() {
+	*x = ResolveRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveRequest) ProtoMessage() {}
+
+func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
+func (*ResolveRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *ResolveRequest) GetOwner() *LockOwner {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+func (x *ResolveRequest) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *ResolveRequest) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *ResolveRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.Resolve. It proves that no committed change is left unresolved from `start` up to `resume`, or else
+// up to `end`.
+type ResolveResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Present if the span is not done. Repeat the request with this key as its `start`.
+	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3,oneof" json:"resume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveResponse) Reset() {
+	*x = ResolveResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveResponse) ProtoMessage() {}
+
+func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
+func (*ResolveResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *ResolveResponse) GetResume() []byte {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
 // A group of requests on a Batch stream. It does not matter how requests are grouped.
 type BatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3551,7 +4143,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +4155,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[54]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +4168,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{54}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *BatchRequest) GetItems() []*BatchItem {
@@ -3615,6 +4207,8 @@ type BatchItem struct {
 	//	*BatchItem_KeepAlive
 	//	*BatchItem_RaiseBarrier
 	//	*BatchItem_Etcd
+	//	*BatchItem_Stage
+	//	*BatchItem_Resolve
 	Request       isBatchItem_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3622,7 +4216,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +4228,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[55]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +4241,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *BatchItem) GetId() uint64 {
@@ -3842,6 +4436,24 @@ func (x *BatchItem) GetEtcd() *EtcdCommand {
 	return nil
 }
 
+func (x *BatchItem) GetStage() *StageRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_Stage); ok {
+			return x.Stage
+		}
+	}
+	return nil
+}
+
+func (x *BatchItem) GetResolve() *ResolveRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_Resolve); ok {
+			return x.Resolve
+		}
+	}
+	return nil
+}
+
 type isBatchItem_Request interface {
 	isBatchItem_Request()
 }
@@ -3941,6 +4553,16 @@ type BatchItem_Etcd struct {
 	Etcd *EtcdCommand `protobuf:"bytes,21,opt,name=etcd,proto3,oneof"`
 }
 
+type BatchItem_Stage struct {
+	// Calls Kv.Stage.
+	Stage *StageRequest `protobuf:"bytes,22,opt,name=stage,proto3,oneof"`
+}
+
+type BatchItem_Resolve struct {
+	// Calls Kv.Resolve.
+	Resolve *ResolveRequest `protobuf:"bytes,23,opt,name=resolve,proto3,oneof"`
+}
+
 func (*BatchItem_Get) isBatchItem_Request() {}
 
 func (*BatchItem_Put) isBatchItem_Request() {}
@@ -3979,6 +4601,10 @@ func (*BatchItem_RaiseBarrier) isBatchItem_Request() {}
 
 func (*BatchItem_Etcd) isBatchItem_Request() {}
 
+func (*BatchItem_Stage) isBatchItem_Request() {}
+
+func (*BatchItem_Resolve) isBatchItem_Request() {}
+
 // A request of etcd's API that one node forwards to another.
 type EtcdCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3992,7 +4618,7 @@ type EtcdCommand struct {
 
 func (x *EtcdCommand) Reset() {
 	*x = EtcdCommand{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4630,7 @@ func (x *EtcdCommand) String() string {
 func (*EtcdCommand) ProtoMessage() {}
 
 func (x *EtcdCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[56]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4643,7 @@ func (x *EtcdCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdCommand.ProtoReflect.Descriptor instead.
 func (*EtcdCommand) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{56}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *EtcdCommand) GetEncoded() []byte {
@@ -4045,7 +4671,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4057,7 +4683,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[57]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4070,7 +4696,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{57}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -4107,6 +4733,8 @@ type BatchResult struct {
 	//	*BatchResult_KeepAlive
 	//	*BatchResult_RaiseBarrier
 	//	*BatchResult_Etcd
+	//	*BatchResult_Stage
+	//	*BatchResult_Resolve
 	Result        isBatchResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4114,7 +4742,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4754,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[58]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4767,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{58}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BatchResult) GetId() uint64 {
@@ -4336,6 +4964,24 @@ func (x *BatchResult) GetEtcd() []byte {
 	return nil
 }
 
+func (x *BatchResult) GetStage() *StageResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_Stage); ok {
+			return x.Stage
+		}
+	}
+	return nil
+}
+
+func (x *BatchResult) GetResolve() *ResolveResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_Resolve); ok {
+			return x.Resolve
+		}
+	}
+	return nil
+}
+
 type isBatchResult_Result interface {
 	isBatchResult_Result()
 }
@@ -4440,6 +5086,16 @@ type BatchResult_Etcd struct {
 	Etcd []byte `protobuf:"bytes,21,opt,name=etcd,proto3,oneof"`
 }
 
+type BatchResult_Stage struct {
+	// The response of Kv.Stage.
+	Stage *StageResponse `protobuf:"bytes,22,opt,name=stage,proto3,oneof"`
+}
+
+type BatchResult_Resolve struct {
+	// The response of Kv.Resolve.
+	Resolve *ResolveResponse `protobuf:"bytes,23,opt,name=resolve,proto3,oneof"`
+}
+
 func (*BatchResult_Error) isBatchResult_Result() {}
 
 func (*BatchResult_Get) isBatchResult_Result() {}
@@ -4480,6 +5136,10 @@ func (*BatchResult_RaiseBarrier) isBatchResult_Result() {}
 
 func (*BatchResult_Etcd) isBatchResult_Result() {}
 
+func (*BatchResult_Stage) isBatchResult_Result() {}
+
+func (*BatchResult_Resolve) isBatchResult_Result() {}
+
 // Why a call failed. The field that is set in `kind` names the reason, and its message has the details. The comment of
 // each field begins with the gRPC status code that a unary call returns.
 type ErrorDetail struct {
@@ -4513,14 +5173,17 @@ type ErrorDetail struct {
 	SpansRanges *SpansRanges `protobuf:"bytes,19,opt,name=spans_ranges,json=spansRanges,proto3" json:"spans_ranges,omitempty"`
 	// RESOURCE_EXHAUSTED. Nothing was done. A key is locked by a transaction, and the range that knows its outcome does not
 	// answer. `kind` is `busy` then, so that clients which do not know this field retry.
-	Locked        *Locked `protobuf:"bytes,20,opt,name=locked,proto3" json:"locked,omitempty"`
+	Locked *Locked `protobuf:"bytes,20,opt,name=locked,proto3" json:"locked,omitempty"`
+	// RESOURCE_EXHAUSTED. Nothing was done. This owner is open, and has staged a lock that is in the way: retry once its
+	// record has changed. `kind` is `busy` then, so that clients which do not know this field retry.
+	LockedBy      *LockOwner `protobuf:"bytes,21,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4532,7 +5195,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[59]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4545,7 +5208,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{59}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ErrorDetail) GetMessage() string {
@@ -4727,6 +5390,13 @@ func (x *ErrorDetail) GetLocked() *Locked {
 	return nil
 }
 
+func (x *ErrorDetail) GetLockedBy() *LockOwner {
+	if x != nil {
+		return x.LockedBy
+	}
+	return nil
+}
+
 type isErrorDetail_Kind interface {
 	isErrorDetail_Kind()
 }
@@ -4862,7 +5532,7 @@ type Locked struct {
 
 func (x *Locked) Reset() {
 	*x = Locked{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +5544,7 @@ func (x *Locked) String() string {
 func (*Locked) ProtoMessage() {}
 
 func (x *Locked) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[60]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5557,7 @@ func (x *Locked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locked.ProtoReflect.Descriptor instead.
 func (*Locked) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{60}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Locked) GetKey() []byte {
@@ -4922,7 +5592,7 @@ type SpansRanges struct {
 
 func (x *SpansRanges) Reset() {
 	*x = SpansRanges{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4934,7 +5604,7 @@ func (x *SpansRanges) String() string {
 func (*SpansRanges) ProtoMessage() {}
 
 func (x *SpansRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4947,7 +5617,7 @@ func (x *SpansRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansRanges.ProtoReflect.Descriptor instead.
 func (*SpansRanges) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SpansRanges) GetBoundary() []byte {
@@ -4972,7 +5642,7 @@ type Denied struct {
 
 func (x *Denied) Reset() {
 	*x = Denied{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5654,7 @@ func (x *Denied) String() string {
 func (*Denied) ProtoMessage() {}
 
 func (x *Denied) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5667,7 @@ func (x *Denied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denied.ProtoReflect.Descriptor instead.
 func (*Denied) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Denied) GetCaller() string {
@@ -5034,7 +5704,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5046,7 +5716,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5059,7 +5729,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *NotLeader) GetLeaderNode() uint64 {
@@ -5085,7 +5755,7 @@ type NoLeader struct {
 
 func (x *NoLeader) Reset() {
 	*x = NoLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5097,7 +5767,7 @@ func (x *NoLeader) String() string {
 func (*NoLeader) ProtoMessage() {}
 
 func (x *NoLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5110,7 +5780,7 @@ func (x *NoLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoLeader.ProtoReflect.Descriptor instead.
 func (*NoLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
 }
 
 // The cluster is busy.
@@ -5124,7 +5794,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5806,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5819,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Busy) GetRetryAfterMillis() uint64 {
@@ -5168,7 +5838,7 @@ type Invalid struct {
 
 func (x *Invalid) Reset() {
 	*x = Invalid{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5850,7 @@ func (x *Invalid) String() string {
 func (*Invalid) ProtoMessage() {}
 
 func (x *Invalid) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5863,7 @@ func (x *Invalid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalid.ProtoReflect.Descriptor instead.
 func (*Invalid) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
 }
 
 // The request exceeds a limit.
@@ -5211,7 +5881,7 @@ type TooLarge struct {
 
 func (x *TooLarge) Reset() {
 	*x = TooLarge{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5893,7 @@ func (x *TooLarge) String() string {
 func (*TooLarge) ProtoMessage() {}
 
 func (x *TooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5906,7 @@ func (x *TooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooLarge.ProtoReflect.Descriptor instead.
 func (*TooLarge) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TooLarge) GetWhat() string {
@@ -5271,7 +5941,7 @@ type TooOld struct {
 
 func (x *TooOld) Reset() {
 	*x = TooOld{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5953,7 @@ func (x *TooOld) String() string {
 func (*TooOld) ProtoMessage() {}
 
 func (x *TooOld) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5966,7 @@ func (x *TooOld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooOld.ProtoReflect.Descriptor instead.
 func (*TooOld) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TooOld) GetOldest() uint64 {
@@ -5317,7 +5987,7 @@ type InTheFuture struct {
 
 func (x *InTheFuture) Reset() {
 	*x = InTheFuture{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5329,7 +5999,7 @@ func (x *InTheFuture) String() string {
 func (*InTheFuture) ProtoMessage() {}
 
 func (x *InTheFuture) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5342,7 +6012,7 @@ func (x *InTheFuture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InTheFuture.ProtoReflect.Descriptor instead.
 func (*InTheFuture) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *InTheFuture) GetLatest() uint64 {
@@ -5361,7 +6031,7 @@ type TooStale struct {
 
 func (x *TooStale) Reset() {
 	*x = TooStale{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +6043,7 @@ func (x *TooStale) String() string {
 func (*TooStale) ProtoMessage() {}
 
 func (x *TooStale) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +6056,7 @@ func (x *TooStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooStale.ProtoReflect.Descriptor instead.
 func (*TooStale) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
 }
 
 // A majority of the voters is low on disk space.
@@ -5400,7 +6070,7 @@ type DiskReserve struct {
 
 func (x *DiskReserve) Reset() {
 	*x = DiskReserve{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +6082,7 @@ func (x *DiskReserve) String() string {
 func (*DiskReserve) ProtoMessage() {}
 
 func (x *DiskReserve) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +6095,7 @@ func (x *DiskReserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReserve.ProtoReflect.Descriptor instead.
 func (*DiskReserve) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DiskReserve) GetNodes() []uint64 {
@@ -5444,7 +6114,7 @@ type SessionExpired struct {
 
 func (x *SessionExpired) Reset() {
 	*x = SessionExpired{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +6126,7 @@ func (x *SessionExpired) String() string {
 func (*SessionExpired) ProtoMessage() {}
 
 func (x *SessionExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5469,7 +6139,7 @@ func (x *SessionExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionExpired.ProtoReflect.Descriptor instead.
 func (*SessionExpired) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{79}
 }
 
 // The client has acknowledged the write, and its record is gone.
@@ -5481,7 +6151,7 @@ type AlreadyAcknowledged struct {
 
 func (x *AlreadyAcknowledged) Reset() {
 	*x = AlreadyAcknowledged{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +6163,7 @@ func (x *AlreadyAcknowledged) String() string {
 func (*AlreadyAcknowledged) ProtoMessage() {}
 
 func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +6176,7 @@ func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyAcknowledged.ProtoReflect.Descriptor instead.
 func (*AlreadyAcknowledged) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{80}
 }
 
 // The deadline has expired. A write may still take effect.
@@ -5518,7 +6188,7 @@ type DeadlineExceeded struct {
 
 func (x *DeadlineExceeded) Reset() {
 	*x = DeadlineExceeded{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +6200,7 @@ func (x *DeadlineExceeded) String() string {
 func (*DeadlineExceeded) ProtoMessage() {}
 
 func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +6213,7 @@ func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadlineExceeded.ProtoReflect.Descriptor instead.
 func (*DeadlineExceeded) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{81}
 }
 
 // The write may have taken effect or may still do so. Settle returns its outcome.
@@ -5555,7 +6225,7 @@ type OutcomeUnknown struct {
 
 func (x *OutcomeUnknown) Reset() {
 	*x = OutcomeUnknown{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5567,7 +6237,7 @@ func (x *OutcomeUnknown) String() string {
 func (*OutcomeUnknown) ProtoMessage() {}
 
 func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5580,7 +6250,7 @@ func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeUnknown.ProtoReflect.Descriptor instead.
 func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{82}
 }
 
 // The node is not a member of the cluster that the client expects.
@@ -5594,7 +6264,7 @@ type WrongCluster struct {
 
 func (x *WrongCluster) Reset() {
 	*x = WrongCluster{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +6276,7 @@ func (x *WrongCluster) String() string {
 func (*WrongCluster) ProtoMessage() {}
 
 func (x *WrongCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +6289,7 @@ func (x *WrongCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongCluster.ProtoReflect.Descriptor instead.
 func (*WrongCluster) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WrongCluster) GetClusterId() string {
@@ -5638,7 +6308,7 @@ type GivenUp struct {
 
 func (x *GivenUp) Reset() {
 	*x = GivenUp{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +6320,7 @@ func (x *GivenUp) String() string {
 func (*GivenUp) ProtoMessage() {}
 
 func (x *GivenUp) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +6333,7 @@ func (x *GivenUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenUp.ProtoReflect.Descriptor instead.
 func (*GivenUp) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{84}
 }
 
 // Some members run a version that does not know the call.
@@ -5679,7 +6349,7 @@ type NeedsUpgrade struct {
 
 func (x *NeedsUpgrade) Reset() {
 	*x = NeedsUpgrade{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +6361,7 @@ func (x *NeedsUpgrade) String() string {
 func (*NeedsUpgrade) ProtoMessage() {}
 
 func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +6374,7 @@ func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeedsUpgrade.ProtoReflect.Descriptor instead.
 func (*NeedsUpgrade) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{78}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *NeedsUpgrade) GetNeeded() uint32 {
@@ -5956,9 +6626,57 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x13RaiseBarrierRequest\x12\x18\n" +
 	"\abarrier\x18\x01 \x01(\x04R\abarrier\x12\x1a\n" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x16\n" +
-	"\x14RaiseBarrierResponse\"=\n" +
+	"\x14RaiseBarrierResponse\";\n" +
+	"\tLockOwner\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x16\n" +
+	"\x06opened\x18\x02 \x01(\x04R\x06opened\"\xdf\x02\n" +
+	"\tStagedKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x123\n" +
+	"\x05check\x18\x02 \x01(\x0e2\x1d.kvcluster.v1.StagedKey.CheckR\x05check\x126\n" +
+	"\x06intent\x18\x03 \x01(\x0e2\x1e.kvcluster.v1.StagedKey.IntentR\x06intent\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\"P\n" +
+	"\x05Check\x12\x0e\n" +
+	"\n" +
+	"CHECK_NONE\x10\x00\x12\x13\n" +
+	"\x0fCHECK_UNCHANGED\x10\x01\x12\x10\n" +
+	"\fCHECK_EXISTS\x10\x02\x12\x10\n" +
+	"\fCHECK_ABSENT\x10\x03\"k\n" +
+	"\x06Intent\x12\x16\n" +
+	"\x12INTENT_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10INTENT_KEY_SHARE\x10\x01\x12\x10\n" +
+	"\fINTENT_SHARE\x10\x02\x12\x0e\n" +
+	"\n" +
+	"INTENT_PUT\x10\x03\x12\x11\n" +
+	"\rINTENT_DELETE\x10\x04\"4\n" +
+	"\n" +
+	"StagedSpan\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\"\x87\x02\n" +
+	"\fStageRequest\x12-\n" +
+	"\x05owner\x18\x01 \x01(\v2\x17.kvcluster.v1.LockOwnerR\x05owner\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\x12\x1f\n" +
+	"\vfrees_space\x18\x04 \x01(\bR\n" +
+	"freesSpace\x12+\n" +
+	"\x04keys\x18\x05 \x03(\v2\x17.kvcluster.v1.StagedKeyR\x04keys\x12.\n" +
+	"\x05spans\x18\x06 \x03(\v2\x18.kvcluster.v1.StagedSpanR\x05spans\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"x\n" +
+	"\rStageResponse\x12\x1c\n" +
+	"\ttimestamp\x18\x01 \x01(\x04R\ttimestamp\x12!\n" +
+	"\fhas_conflict\x18\x02 \x01(\bR\vhasConflict\x12\x1b\n" +
+	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x88\x01\x01B\t\n" +
+	"\a_resume\"\x83\x01\n" +
+	"\x0eResolveRequest\x12-\n" +
+	"\x05owner\x18\x01 \x01(\v2\x17.kvcluster.v1.LockOwnerR\x05owner\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\fR\x05start\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\fR\x03end\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"9\n" +
+	"\x0fResolveResponse\x12\x1b\n" +
+	"\x06resume\x18\x01 \x01(\fH\x00R\x06resume\x88\x01\x01B\t\n" +
+	"\a_resume\"=\n" +
 	"\fBatchRequest\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xc9\t\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xb7\n" +
+	"\n" +
 	"\tBatchItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x0fdeadline_millis\x18\x02 \x01(\rR\x0edeadlineMillis\x12,\n" +
@@ -5982,13 +6700,16 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"keep_alive\x18\x13 \x01(\v2\x1e.kvcluster.v1.KeepAliveRequestH\x00R\tkeepAlive\x12H\n" +
 	"\rraise_barrier\x18\x14 \x01(\v2!.kvcluster.v1.RaiseBarrierRequestH\x00R\fraiseBarrier\x12/\n" +
-	"\x04etcd\x18\x15 \x01(\v2\x19.kvcluster.v1.EtcdCommandH\x00R\x04etcdB\t\n" +
+	"\x04etcd\x18\x15 \x01(\v2\x19.kvcluster.v1.EtcdCommandH\x00R\x04etcd\x122\n" +
+	"\x05stage\x18\x16 \x01(\v2\x1a.kvcluster.v1.StageRequestH\x00R\x05stage\x128\n" +
+	"\aresolve\x18\x17 \x01(\v2\x1c.kvcluster.v1.ResolveRequestH\x00R\aresolveB\t\n" +
 	"\arequest\"K\n" +
 	"\vEtcdCommand\x12\x18\n" +
 	"\aencoded\x18\x01 \x01(\fR\aencoded\x12\"\n" +
 	"\ris_keep_alive\x18\x02 \x01(\bR\visKeepAlive\"D\n" +
 	"\rBatchResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xcb\t\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xbb\n" +
+	"\n" +
 	"\vBatchResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05error\x18\x02 \x01(\v2\x19.kvcluster.v1.ErrorDetailH\x00R\x05error\x12-\n" +
@@ -6012,8 +6733,10 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"keep_alive\x18\x13 \x01(\v2\x1f.kvcluster.v1.KeepAliveResponseH\x00R\tkeepAlive\x12I\n" +
 	"\rraise_barrier\x18\x14 \x01(\v2\".kvcluster.v1.RaiseBarrierResponseH\x00R\fraiseBarrier\x12\x14\n" +
-	"\x04etcd\x18\x15 \x01(\fH\x00R\x04etcdB\b\n" +
-	"\x06result\"\xaa\t\n" +
+	"\x04etcd\x18\x15 \x01(\fH\x00R\x04etcd\x123\n" +
+	"\x05stage\x18\x16 \x01(\v2\x1b.kvcluster.v1.StageResponseH\x00R\x05stage\x129\n" +
+	"\aresolve\x18\x17 \x01(\v2\x1d.kvcluster.v1.ResolveResponseH\x00R\aresolveB\b\n" +
+	"\x06result\"\xe0\t\n" +
 	"\vErrorDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
 	"\n" +
@@ -6036,7 +6759,8 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\rneeds_upgrade\x18\x11 \x01(\v2\x1a.kvcluster.v1.NeedsUpgradeH\x00R\fneedsUpgrade\x12,\n" +
 	"\x06denied\x18\x12 \x01(\v2\x14.kvcluster.v1.DeniedR\x06denied\x12<\n" +
 	"\fspans_ranges\x18\x13 \x01(\v2\x19.kvcluster.v1.SpansRangesR\vspansRanges\x12,\n" +
-	"\x06locked\x18\x14 \x01(\v2\x14.kvcluster.v1.LockedR\x06lockedB\x06\n" +
+	"\x06locked\x18\x14 \x01(\v2\x14.kvcluster.v1.LockedR\x06locked\x124\n" +
+	"\tlocked_by\x18\x15 \x01(\v2\x17.kvcluster.v1.LockOwnerR\blockedByB\x06\n" +
 	"\x04kind\"Q\n" +
 	"\x06Locked\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -6080,7 +6804,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\aGivenUp\"@\n" +
 	"\fNeedsUpgrade\x12\x16\n" +
 	"\x06needed\x18\x01 \x01(\rR\x06needed\x12\x18\n" +
-	"\apresent\x18\x02 \x01(\rR\apresent2\xcb\v\n" +
+	"\apresent\x18\x02 \x01(\rR\apresent2\xd5\f\n" +
 	"\x02Kv\x12:\n" +
 	"\x03Get\x12\x18.kvcluster.v1.GetRequest\x1a\x19.kvcluster.v1.GetResponse\x12:\n" +
 	"\x03Put\x12\x18.kvcluster.v1.PutRequest\x1a\x19.kvcluster.v1.PutResponse\x12[\n" +
@@ -6100,7 +6824,9 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\fCloseSession\x12!.kvcluster.v1.CloseSessionRequest\x1a\".kvcluster.v1.CloseSessionResponse\x12=\n" +
 	"\x04Hold\x12\x19.kvcluster.v1.HoldRequest\x1a\x1a.kvcluster.v1.HoldResponse\x12R\n" +
 	"\vReleaseHold\x12 .kvcluster.v1.ReleaseHoldRequest\x1a!.kvcluster.v1.ReleaseHoldResponse\x12U\n" +
-	"\fRaiseBarrier\x12!.kvcluster.v1.RaiseBarrierRequest\x1a\".kvcluster.v1.RaiseBarrierResponse\x12D\n" +
+	"\fRaiseBarrier\x12!.kvcluster.v1.RaiseBarrierRequest\x1a\".kvcluster.v1.RaiseBarrierResponse\x12@\n" +
+	"\x05Stage\x12\x1a.kvcluster.v1.StageRequest\x1a\x1b.kvcluster.v1.StageResponse\x12F\n" +
+	"\aResolve\x12\x1c.kvcluster.v1.ResolveRequest\x1a\x1d.kvcluster.v1.ResolveResponse\x12D\n" +
 	"\x05Batch\x12\x1a.kvcluster.v1.BatchRequest\x1a\x1b.kvcluster.v1.BatchResponse(\x010\x01b\x06proto3"
 
 var (
@@ -6115,222 +6841,247 @@ func file_kvcluster_v1_kv_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_kv_proto_rawDescData
 }
 
-var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_kvcluster_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_kvcluster_v1_kv_proto_goTypes = []any{
-	(*Consistency)(nil),            // 0: kvcluster.v1.Consistency
-	(*Linearizable)(nil),           // 1: kvcluster.v1.Linearizable
-	(*Attempt)(nil),                // 2: kvcluster.v1.Attempt
-	(*Condition)(nil),              // 3: kvcluster.v1.Condition
-	(*Unchanged)(nil),              // 4: kvcluster.v1.Unchanged
-	(*Priority)(nil),               // 5: kvcluster.v1.Priority
-	(*Conflict)(nil),               // 6: kvcluster.v1.Conflict
-	(*VersionedValue)(nil),         // 7: kvcluster.v1.VersionedValue
-	(*ConditionFailure)(nil),       // 8: kvcluster.v1.ConditionFailure
-	(*GetRequest)(nil),             // 9: kvcluster.v1.GetRequest
-	(*GetResponse)(nil),            // 10: kvcluster.v1.GetResponse
-	(*PutRequest)(nil),             // 11: kvcluster.v1.PutRequest
-	(*PutResponse)(nil),            // 12: kvcluster.v1.PutResponse
-	(*ConditionalPutRequest)(nil),  // 13: kvcluster.v1.ConditionalPutRequest
-	(*ConditionalPutResponse)(nil), // 14: kvcluster.v1.ConditionalPutResponse
-	(*DeleteRequest)(nil),          // 15: kvcluster.v1.DeleteRequest
-	(*DeleteResponse)(nil),         // 16: kvcluster.v1.DeleteResponse
-	(*DeleteRangeRequest)(nil),     // 17: kvcluster.v1.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),    // 18: kvcluster.v1.DeleteRangeResponse
-	(*ScanRequest)(nil),            // 19: kvcluster.v1.ScanRequest
-	(*Row)(nil),                    // 20: kvcluster.v1.Row
-	(*ScanResponse)(nil),           // 21: kvcluster.v1.ScanResponse
-	(*Operation)(nil),              // 22: kvcluster.v1.Operation
-	(*PutOperation)(nil),           // 23: kvcluster.v1.PutOperation
-	(*PutWithTtlOperation)(nil),    // 24: kvcluster.v1.PutWithTtlOperation
-	(*DeleteOperation)(nil),        // 25: kvcluster.v1.DeleteOperation
-	(*DeleteRangeOperation)(nil),   // 26: kvcluster.v1.DeleteRangeOperation
-	(*WriteRequest)(nil),           // 27: kvcluster.v1.WriteRequest
-	(*WriteResponse)(nil),          // 28: kvcluster.v1.WriteResponse
-	(*BeginRequest)(nil),           // 29: kvcluster.v1.BeginRequest
-	(*BeginResponse)(nil),          // 30: kvcluster.v1.BeginResponse
-	(*ClaimRequest)(nil),           // 31: kvcluster.v1.ClaimRequest
-	(*ClaimResponse)(nil),          // 32: kvcluster.v1.ClaimResponse
-	(*ReleaseClaimsRequest)(nil),   // 33: kvcluster.v1.ReleaseClaimsRequest
-	(*ReleaseClaimsResponse)(nil),  // 34: kvcluster.v1.ReleaseClaimsResponse
-	(*WatchRequest)(nil),           // 35: kvcluster.v1.WatchRequest
-	(*WatchResponse)(nil),          // 36: kvcluster.v1.WatchResponse
-	(*Event)(nil),                  // 37: kvcluster.v1.Event
-	(*ChangesRequest)(nil),         // 38: kvcluster.v1.ChangesRequest
-	(*ChangesResponse)(nil),        // 39: kvcluster.v1.ChangesResponse
-	(*KeepAliveRequest)(nil),       // 40: kvcluster.v1.KeepAliveRequest
-	(*KeepAliveResponse)(nil),      // 41: kvcluster.v1.KeepAliveResponse
-	(*OpenSessionRequest)(nil),     // 42: kvcluster.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 43: kvcluster.v1.OpenSessionResponse
-	(*SettleRequest)(nil),          // 44: kvcluster.v1.SettleRequest
-	(*SettleResponse)(nil),         // 45: kvcluster.v1.SettleResponse
-	(*CloseSessionRequest)(nil),    // 46: kvcluster.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),   // 47: kvcluster.v1.CloseSessionResponse
-	(*HoldRequest)(nil),            // 48: kvcluster.v1.HoldRequest
-	(*HoldResponse)(nil),           // 49: kvcluster.v1.HoldResponse
-	(*ReleaseHoldRequest)(nil),     // 50: kvcluster.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),    // 51: kvcluster.v1.ReleaseHoldResponse
-	(*RaiseBarrierRequest)(nil),    // 52: kvcluster.v1.RaiseBarrierRequest
-	(*RaiseBarrierResponse)(nil),   // 53: kvcluster.v1.RaiseBarrierResponse
-	(*BatchRequest)(nil),           // 54: kvcluster.v1.BatchRequest
-	(*BatchItem)(nil),              // 55: kvcluster.v1.BatchItem
-	(*EtcdCommand)(nil),            // 56: kvcluster.v1.EtcdCommand
-	(*BatchResponse)(nil),          // 57: kvcluster.v1.BatchResponse
-	(*BatchResult)(nil),            // 58: kvcluster.v1.BatchResult
-	(*ErrorDetail)(nil),            // 59: kvcluster.v1.ErrorDetail
-	(*Locked)(nil),                 // 60: kvcluster.v1.Locked
-	(*SpansRanges)(nil),            // 61: kvcluster.v1.SpansRanges
-	(*Denied)(nil),                 // 62: kvcluster.v1.Denied
-	(*NotLeader)(nil),              // 63: kvcluster.v1.NotLeader
-	(*NoLeader)(nil),               // 64: kvcluster.v1.NoLeader
-	(*Busy)(nil),                   // 65: kvcluster.v1.Busy
-	(*Invalid)(nil),                // 66: kvcluster.v1.Invalid
-	(*TooLarge)(nil),               // 67: kvcluster.v1.TooLarge
-	(*TooOld)(nil),                 // 68: kvcluster.v1.TooOld
-	(*InTheFuture)(nil),            // 69: kvcluster.v1.InTheFuture
-	(*TooStale)(nil),               // 70: kvcluster.v1.TooStale
-	(*DiskReserve)(nil),            // 71: kvcluster.v1.DiskReserve
-	(*SessionExpired)(nil),         // 72: kvcluster.v1.SessionExpired
-	(*AlreadyAcknowledged)(nil),    // 73: kvcluster.v1.AlreadyAcknowledged
-	(*DeadlineExceeded)(nil),       // 74: kvcluster.v1.DeadlineExceeded
-	(*OutcomeUnknown)(nil),         // 75: kvcluster.v1.OutcomeUnknown
-	(*WrongCluster)(nil),           // 76: kvcluster.v1.WrongCluster
-	(*GivenUp)(nil),                // 77: kvcluster.v1.GivenUp
-	(*NeedsUpgrade)(nil),           // 78: kvcluster.v1.NeedsUpgrade
+	(StagedKey_Check)(0),           // 0: kvcluster.v1.StagedKey.Check
+	(StagedKey_Intent)(0),          // 1: kvcluster.v1.StagedKey.Intent
+	(*Consistency)(nil),            // 2: kvcluster.v1.Consistency
+	(*Linearizable)(nil),           // 3: kvcluster.v1.Linearizable
+	(*Attempt)(nil),                // 4: kvcluster.v1.Attempt
+	(*Condition)(nil),              // 5: kvcluster.v1.Condition
+	(*Unchanged)(nil),              // 6: kvcluster.v1.Unchanged
+	(*Priority)(nil),               // 7: kvcluster.v1.Priority
+	(*Conflict)(nil),               // 8: kvcluster.v1.Conflict
+	(*VersionedValue)(nil),         // 9: kvcluster.v1.VersionedValue
+	(*ConditionFailure)(nil),       // 10: kvcluster.v1.ConditionFailure
+	(*GetRequest)(nil),             // 11: kvcluster.v1.GetRequest
+	(*GetResponse)(nil),            // 12: kvcluster.v1.GetResponse
+	(*PutRequest)(nil),             // 13: kvcluster.v1.PutRequest
+	(*PutResponse)(nil),            // 14: kvcluster.v1.PutResponse
+	(*ConditionalPutRequest)(nil),  // 15: kvcluster.v1.ConditionalPutRequest
+	(*ConditionalPutResponse)(nil), // 16: kvcluster.v1.ConditionalPutResponse
+	(*DeleteRequest)(nil),          // 17: kvcluster.v1.DeleteRequest
+	(*DeleteResponse)(nil),         // 18: kvcluster.v1.DeleteResponse
+	(*DeleteRangeRequest)(nil),     // 19: kvcluster.v1.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),    // 20: kvcluster.v1.DeleteRangeResponse
+	(*ScanRequest)(nil),            // 21: kvcluster.v1.ScanRequest
+	(*Row)(nil),                    // 22: kvcluster.v1.Row
+	(*ScanResponse)(nil),           // 23: kvcluster.v1.ScanResponse
+	(*Operation)(nil),              // 24: kvcluster.v1.Operation
+	(*PutOperation)(nil),           // 25: kvcluster.v1.PutOperation
+	(*PutWithTtlOperation)(nil),    // 26: kvcluster.v1.PutWithTtlOperation
+	(*DeleteOperation)(nil),        // 27: kvcluster.v1.DeleteOperation
+	(*DeleteRangeOperation)(nil),   // 28: kvcluster.v1.DeleteRangeOperation
+	(*WriteRequest)(nil),           // 29: kvcluster.v1.WriteRequest
+	(*WriteResponse)(nil),          // 30: kvcluster.v1.WriteResponse
+	(*BeginRequest)(nil),           // 31: kvcluster.v1.BeginRequest
+	(*BeginResponse)(nil),          // 32: kvcluster.v1.BeginResponse
+	(*ClaimRequest)(nil),           // 33: kvcluster.v1.ClaimRequest
+	(*ClaimResponse)(nil),          // 34: kvcluster.v1.ClaimResponse
+	(*ReleaseClaimsRequest)(nil),   // 35: kvcluster.v1.ReleaseClaimsRequest
+	(*ReleaseClaimsResponse)(nil),  // 36: kvcluster.v1.ReleaseClaimsResponse
+	(*WatchRequest)(nil),           // 37: kvcluster.v1.WatchRequest
+	(*WatchResponse)(nil),          // 38: kvcluster.v1.WatchResponse
+	(*Event)(nil),                  // 39: kvcluster.v1.Event
+	(*ChangesRequest)(nil),         // 40: kvcluster.v1.ChangesRequest
+	(*ChangesResponse)(nil),        // 41: kvcluster.v1.ChangesResponse
+	(*KeepAliveRequest)(nil),       // 42: kvcluster.v1.KeepAliveRequest
+	(*KeepAliveResponse)(nil),      // 43: kvcluster.v1.KeepAliveResponse
+	(*OpenSessionRequest)(nil),     // 44: kvcluster.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 45: kvcluster.v1.OpenSessionResponse
+	(*SettleRequest)(nil),          // 46: kvcluster.v1.SettleRequest
+	(*SettleResponse)(nil),         // 47: kvcluster.v1.SettleResponse
+	(*CloseSessionRequest)(nil),    // 48: kvcluster.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),   // 49: kvcluster.v1.CloseSessionResponse
+	(*HoldRequest)(nil),            // 50: kvcluster.v1.HoldRequest
+	(*HoldResponse)(nil),           // 51: kvcluster.v1.HoldResponse
+	(*ReleaseHoldRequest)(nil),     // 52: kvcluster.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),    // 53: kvcluster.v1.ReleaseHoldResponse
+	(*RaiseBarrierRequest)(nil),    // 54: kvcluster.v1.RaiseBarrierRequest
+	(*RaiseBarrierResponse)(nil),   // 55: kvcluster.v1.RaiseBarrierResponse
+	(*LockOwner)(nil),              // 56: kvcluster.v1.LockOwner
+	(*StagedKey)(nil),              // 57: kvcluster.v1.StagedKey
+	(*StagedSpan)(nil),             // 58: kvcluster.v1.StagedSpan
+	(*StageRequest)(nil),           // 59: kvcluster.v1.StageRequest
+	(*StageResponse)(nil),          // 60: kvcluster.v1.StageResponse
+	(*ResolveRequest)(nil),         // 61: kvcluster.v1.ResolveRequest
+	(*ResolveResponse)(nil),        // 62: kvcluster.v1.ResolveResponse
+	(*BatchRequest)(nil),           // 63: kvcluster.v1.BatchRequest
+	(*BatchItem)(nil),              // 64: kvcluster.v1.BatchItem
+	(*EtcdCommand)(nil),            // 65: kvcluster.v1.EtcdCommand
+	(*BatchResponse)(nil),          // 66: kvcluster.v1.BatchResponse
+	(*BatchResult)(nil),            // 67: kvcluster.v1.BatchResult
+	(*ErrorDetail)(nil),            // 68: kvcluster.v1.ErrorDetail
+	(*Locked)(nil),                 // 69: kvcluster.v1.Locked
+	(*SpansRanges)(nil),            // 70: kvcluster.v1.SpansRanges
+	(*Denied)(nil),                 // 71: kvcluster.v1.Denied
+	(*NotLeader)(nil),              // 72: kvcluster.v1.NotLeader
+	(*NoLeader)(nil),               // 73: kvcluster.v1.NoLeader
+	(*Busy)(nil),                   // 74: kvcluster.v1.Busy
+	(*Invalid)(nil),                // 75: kvcluster.v1.Invalid
+	(*TooLarge)(nil),               // 76: kvcluster.v1.TooLarge
+	(*TooOld)(nil),                 // 77: kvcluster.v1.TooOld
+	(*InTheFuture)(nil),            // 78: kvcluster.v1.InTheFuture
+	(*TooStale)(nil),               // 79: kvcluster.v1.TooStale
+	(*DiskReserve)(nil),            // 80: kvcluster.v1.DiskReserve
+	(*SessionExpired)(nil),         // 81: kvcluster.v1.SessionExpired
+	(*AlreadyAcknowledged)(nil),    // 82: kvcluster.v1.AlreadyAcknowledged
+	(*DeadlineExceeded)(nil),       // 83: kvcluster.v1.DeadlineExceeded
+	(*OutcomeUnknown)(nil),         // 84: kvcluster.v1.OutcomeUnknown
+	(*WrongCluster)(nil),           // 85: kvcluster.v1.WrongCluster
+	(*GivenUp)(nil),                // 86: kvcluster.v1.GivenUp
+	(*NeedsUpgrade)(nil),           // 87: kvcluster.v1.NeedsUpgrade
 }
 var file_kvcluster_v1_kv_proto_depIdxs = []int32{
-	1,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
-	4,   // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
-	7,   // 2: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
-	6,   // 3: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
-	0,   // 4: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
-	7,   // 5: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
-	2,   // 6: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	3,   // 7: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
-	2,   // 8: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	8,   // 9: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	2,   // 10: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	2,   // 11: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
-	0,   // 12: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
-	20,  // 13: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
-	23,  // 14: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
-	25,  // 15: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
-	26,  // 16: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
-	24,  // 17: kvcluster.v1.Operation.put_with_ttl:type_name -> kvcluster.v1.PutWithTtlOperation
-	3,   // 18: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
-	22,  // 19: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
-	2,   // 20: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	5,   // 21: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
-	8,   // 22: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	5,   // 23: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
-	5,   // 24: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
-	37,  // 25: kvcluster.v1.WatchResponse.events:type_name -> kvcluster.v1.Event
-	37,  // 26: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
-	2,   // 27: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
-	28,  // 28: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
-	55,  // 29: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
-	9,   // 30: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
-	11,  // 31: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
-	13,  // 32: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
-	15,  // 33: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
-	17,  // 34: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
-	19,  // 35: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
-	27,  // 36: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
-	42,  // 37: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
-	48,  // 38: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
-	50,  // 39: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
-	44,  // 40: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
-	46,  // 41: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
-	29,  // 42: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
-	31,  // 43: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
-	33,  // 44: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
-	38,  // 45: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
-	40,  // 46: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
-	52,  // 47: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
-	56,  // 48: kvcluster.v1.BatchItem.etcd:type_name -> kvcluster.v1.EtcdCommand
-	58,  // 49: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
-	59,  // 50: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
-	10,  // 51: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
-	12,  // 52: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
-	14,  // 53: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
-	16,  // 54: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
-	18,  // 55: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
-	21,  // 56: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
-	28,  // 57: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
-	43,  // 58: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
-	49,  // 59: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
-	51,  // 60: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
-	45,  // 61: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
-	47,  // 62: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
-	30,  // 63: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
-	32,  // 64: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
-	34,  // 65: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
-	39,  // 66: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
-	41,  // 67: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
-	53,  // 68: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
-	63,  // 69: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
-	64,  // 70: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
-	65,  // 71: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
-	66,  // 72: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
-	67,  // 73: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
-	68,  // 74: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
-	69,  // 75: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
-	70,  // 76: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
-	71,  // 77: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
-	72,  // 78: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
-	73,  // 79: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
-	74,  // 80: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
-	75,  // 81: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
-	76,  // 82: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
-	77,  // 83: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
-	78,  // 84: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
-	62,  // 85: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
-	61,  // 86: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
-	60,  // 87: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
-	9,   // 88: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
-	11,  // 89: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
-	13,  // 90: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
-	15,  // 91: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
-	17,  // 92: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
-	19,  // 93: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
-	27,  // 94: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
-	29,  // 95: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
-	31,  // 96: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
-	33,  // 97: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
-	35,  // 98: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
-	38,  // 99: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
-	40,  // 100: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
-	42,  // 101: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
-	44,  // 102: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
-	46,  // 103: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
-	48,  // 104: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
-	50,  // 105: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
-	52,  // 106: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
-	54,  // 107: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
-	10,  // 108: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
-	12,  // 109: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
-	14,  // 110: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
-	16,  // 111: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
-	18,  // 112: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
-	21,  // 113: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
-	28,  // 114: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
-	30,  // 115: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
-	32,  // 116: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
-	34,  // 117: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
-	36,  // 118: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
-	39,  // 119: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
-	41,  // 120: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
-	43,  // 121: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
-	45,  // 122: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
-	47,  // 123: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
-	49,  // 124: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
-	51,  // 125: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
-	53,  // 126: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
-	57,  // 127: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
-	108, // [108:128] is the sub-list for method output_type
-	88,  // [88:108] is the sub-list for method input_type
-	88,  // [88:88] is the sub-list for extension type_name
-	88,  // [88:88] is the sub-list for extension extendee
-	0,   // [0:88] is the sub-list for field type_name
+	3,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
+	6,   // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
+	9,   // 2: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
+	8,   // 3: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
+	2,   // 4: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
+	9,   // 5: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
+	4,   // 6: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	5,   // 7: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
+	4,   // 8: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	10,  // 9: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	4,   // 10: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	4,   // 11: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
+	2,   // 12: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
+	22,  // 13: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
+	25,  // 14: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
+	27,  // 15: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
+	28,  // 16: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
+	26,  // 17: kvcluster.v1.Operation.put_with_ttl:type_name -> kvcluster.v1.PutWithTtlOperation
+	5,   // 18: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
+	24,  // 19: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
+	4,   // 20: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	7,   // 21: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
+	10,  // 22: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	7,   // 23: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
+	7,   // 24: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
+	39,  // 25: kvcluster.v1.WatchResponse.events:type_name -> kvcluster.v1.Event
+	39,  // 26: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
+	4,   // 27: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
+	30,  // 28: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
+	0,   // 29: kvcluster.v1.StagedKey.check:type_name -> kvcluster.v1.StagedKey.Check
+	1,   // 30: kvcluster.v1.StagedKey.intent:type_name -> kvcluster.v1.StagedKey.Intent
+	56,  // 31: kvcluster.v1.StageRequest.owner:type_name -> kvcluster.v1.LockOwner
+	57,  // 32: kvcluster.v1.StageRequest.keys:type_name -> kvcluster.v1.StagedKey
+	58,  // 33: kvcluster.v1.StageRequest.spans:type_name -> kvcluster.v1.StagedSpan
+	56,  // 34: kvcluster.v1.ResolveRequest.owner:type_name -> kvcluster.v1.LockOwner
+	64,  // 35: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
+	11,  // 36: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
+	13,  // 37: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
+	15,  // 38: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
+	17,  // 39: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
+	19,  // 40: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
+	21,  // 41: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
+	29,  // 42: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
+	44,  // 43: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
+	50,  // 44: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
+	52,  // 45: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
+	46,  // 46: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
+	48,  // 47: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
+	31,  // 48: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
+	33,  // 49: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
+	35,  // 50: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
+	40,  // 51: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
+	42,  // 52: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
+	54,  // 53: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
+	65,  // 54: kvcluster.v1.BatchItem.etcd:type_name -> kvcluster.v1.EtcdCommand
+	59,  // 55: kvcluster.v1.BatchItem.stage:type_name -> kvcluster.v1.StageRequest
+	61,  // 56: kvcluster.v1.BatchItem.resolve:type_name -> kvcluster.v1.ResolveRequest
+	67,  // 57: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
+	68,  // 58: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
+	12,  // 59: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
+	14,  // 60: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
+	16,  // 61: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
+	18,  // 62: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
+	20,  // 63: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
+	23,  // 64: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
+	30,  // 65: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
+	45,  // 66: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
+	51,  // 67: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
+	53,  // 68: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
+	47,  // 69: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
+	49,  // 70: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
+	32,  // 71: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
+	34,  // 72: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
+	36,  // 73: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
+	41,  // 74: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
+	43,  // 75: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
+	55,  // 76: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
+	60,  // 77: kvcluster.v1.BatchResult.stage:type_name -> kvcluster.v1.StageResponse
+	62,  // 78: kvcluster.v1.BatchResult.resolve:type_name -> kvcluster.v1.ResolveResponse
+	72,  // 79: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
+	73,  // 80: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
+	74,  // 81: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
+	75,  // 82: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
+	76,  // 83: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
+	77,  // 84: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
+	78,  // 85: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
+	79,  // 86: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
+	80,  // 87: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
+	81,  // 88: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
+	82,  // 89: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
+	83,  // 90: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
+	84,  // 91: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
+	85,  // 92: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
+	86,  // 93: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
+	87,  // 94: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
+	71,  // 95: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
+	70,  // 96: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
+	69,  // 97: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
+	56,  // 98: kvcluster.v1.ErrorDetail.locked_by:type_name -> kvcluster.v1.LockOwner
+	11,  // 99: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
+	13,  // 100: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
+	15,  // 101: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
+	17,  // 102: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
+	19,  // 103: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
+	21,  // 104: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
+	29,  // 105: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
+	31,  // 106: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
+	33,  // 107: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
+	35,  // 108: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
+	37,  // 109: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
+	40,  // 110: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
+	42,  // 111: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
+	44,  // 112: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
+	46,  // 113: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
+	48,  // 114: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
+	50,  // 115: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
+	52,  // 116: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
+	54,  // 117: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
+	59,  // 118: kvcluster.v1.Kv.Stage:input_type -> kvcluster.v1.StageRequest
+	61,  // 119: kvcluster.v1.Kv.Resolve:input_type -> kvcluster.v1.ResolveRequest
+	63,  // 120: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
+	12,  // 121: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
+	14,  // 122: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
+	16,  // 123: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
+	18,  // 124: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
+	20,  // 125: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
+	23,  // 126: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
+	30,  // 127: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
+	32,  // 128: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
+	34,  // 129: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
+	36,  // 130: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
+	38,  // 131: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
+	41,  // 132: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
+	43,  // 133: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
+	45,  // 134: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
+	47,  // 135: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
+	49,  // 136: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
+	51,  // 137: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
+	53,  // 138: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
+	55,  // 139: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
+	60,  // 140: kvcluster.v1.Kv.Stage:output_type -> kvcluster.v1.StageResponse
+	62,  // 141: kvcluster.v1.Kv.Resolve:output_type -> kvcluster.v1.ResolveResponse
+	66,  // 142: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
+	121, // [121:143] is the sub-list for method output_type
+	99,  // [99:121] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_kv_proto_init() }
@@ -6364,7 +7115,9 @@ func file_kvcluster_v1_kv_proto_init() {
 	file_kvcluster_v1_kv_proto_msgTypes[37].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[39].OneofWrappers = []any{}
-	file_kvcluster_v1_kv_proto_msgTypes[55].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[60].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[62].OneofWrappers = []any{
 		(*BatchItem_Get)(nil),
 		(*BatchItem_Put)(nil),
 		(*BatchItem_ConditionalPut)(nil),
@@ -6384,8 +7137,10 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchItem_KeepAlive)(nil),
 		(*BatchItem_RaiseBarrier)(nil),
 		(*BatchItem_Etcd)(nil),
+		(*BatchItem_Stage)(nil),
+		(*BatchItem_Resolve)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[65].OneofWrappers = []any{
 		(*BatchResult_Error)(nil),
 		(*BatchResult_Get)(nil),
 		(*BatchResult_Put)(nil),
@@ -6406,8 +7161,10 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchResult_KeepAlive)(nil),
 		(*BatchResult_RaiseBarrier)(nil),
 		(*BatchResult_Etcd)(nil),
+		(*BatchResult_Stage)(nil),
+		(*BatchResult_Resolve)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[59].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[66].OneofWrappers = []any{
 		(*ErrorDetail_NotLeader)(nil),
 		(*ErrorDetail_NoLeader)(nil),
 		(*ErrorDetail_Busy)(nil),
@@ -6430,13 +7187,14 @@ func file_kvcluster_v1_kv_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_kv_proto_rawDesc), len(file_kvcluster_v1_kv_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   79,
+			NumEnums:      2,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_kvcluster_v1_kv_proto_goTypes,
 		DependencyIndexes: file_kvcluster_v1_kv_proto_depIdxs,
+		EnumInfos:         file_kvcluster_v1_kv_proto_enumTypes,
 		MessageInfos:      file_kvcluster_v1_kv_proto_msgTypes,
 	}.Build()
 	File_kvcluster_v1_kv_proto = out.File

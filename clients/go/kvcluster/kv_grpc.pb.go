@@ -38,6 +38,8 @@ const (
 	Kv_Hold_FullMethodName           = "/kvcluster.v1.Kv/Hold"
 	Kv_ReleaseHold_FullMethodName    = "/kvcluster.v1.Kv/ReleaseHold"
 	Kv_RaiseBarrier_FullMethodName   = "/kvcluster.v1.Kv/RaiseBarrier"
+	Kv_Stage_FullMethodName          = "/kvcluster.v1.Kv/Stage"
+	Kv_Resolve_FullMethodName        = "/kvcluster.v1.Kv/Resolve"
 	Kv_Batch_FullMethodName          = "/kvcluster.v1.Kv/Batch"
 )
 
@@ -121,6 +123,14 @@ type KvClient interface {
 	// timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
 	// call takes the right to write the key "\xffsql/v". Safe to retry.
 	RaiseBarrier(ctx context.Context, in *RaiseBarrierRequest, opts ...grpc.CallOption) (*RaiseBarrierResponse, error)
+	// For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+	// the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+	// `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+	// keys and the record. Safe to retry.
+	Stage(ctx context.Context, in *StageRequest, opts ...grpc.CallOption) (*StageResponse, error)
+	// For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+	// `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
+	Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error)
@@ -333,6 +343,26 @@ func (c *kvClient) RaiseBarrier(ctx context.Context, in *RaiseBarrierRequest, op
 	return out, nil
 }
 
+func (c *kvClient) Stage(ctx context.Context, in *StageRequest, opts ...grpc.CallOption) (*StageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StageResponse)
+	err := c.cc.Invoke(ctx, Kv_Stage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kvClient) Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResolveResponse)
+	err := c.cc.Invoke(ctx, Kv_Resolve_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *kvClient) Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[1], Kv_Batch_FullMethodName, cOpts...)
@@ -426,6 +456,14 @@ type KvServer interface {
 	// timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
 	// call takes the right to write the key "\xffsql/v". Safe to retry.
 	RaiseBarrier(context.Context, *RaiseBarrierRequest) (*RaiseBarrierResponse, error)
+	// For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+	// the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+	// `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+	// keys and the record. Safe to retry.
+	Stage(context.Context, *StageRequest) (*StageResponse, error)
+	// For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+	// `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
+	Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error
@@ -495,6 +533,12 @@ func (UnimplementedKvServer) ReleaseHold(context.Context, *ReleaseHoldRequest) (
 }
 func (UnimplementedKvServer) RaiseBarrier(context.Context, *RaiseBarrierRequest) (*RaiseBarrierResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RaiseBarrier not implemented")
+}
+func (UnimplementedKvServer) Stage(context.Context, *StageRequest) (*StageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Stage not implemented")
+}
+func (UnimplementedKvServer) Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Resolve not implemented")
 }
 func (UnimplementedKvServer) Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
@@ -855,6 +899,42 @@ func _Kv_RaiseBarrier_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Kv_Stage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).Stage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_Stage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).Stage(ctx, req.(*StageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Kv_Resolve_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResolveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).Resolve(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_Resolve_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).Resolve(ctx, req.(*ResolveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Kv_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KvServer).Batch(&grpc.GenericServerStream[BatchRequest, BatchResponse]{ServerStream: stream})
 }
@@ -940,6 +1020,14 @@ var Kv_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RaiseBarrier",
 			Handler:    _Kv_RaiseBarrier_Handler,
+		},
+		{
+			MethodName: "Stage",
+			Handler:    _Kv_Stage_Handler,
+		},
+		{
+			MethodName: "Resolve",
+			Handler:    _Kv_Resolve_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

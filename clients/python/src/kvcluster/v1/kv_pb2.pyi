@@ -7,6 +7,7 @@ from collections import abc as _abc
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 import builtins as _builtins
 import sys
 import typing as _typing
@@ -936,7 +937,7 @@ class WriteRequest(_message.Message):
     frees_space: _builtins.bool
     """For kv-sql: the write stores a little in order to free more, as dropping a table does. While disks are low on space,
     such writes may use a small part of the reserve, and then get `disk_reserve` like any other. It may set only keys of
-    SQL, and without a TTL. A write that only deletes does not need this.
+    SQL. A write that only deletes does not need this.
     """
     keyspace: _builtins.str
     """Reserved. Must be empty."""
@@ -1735,6 +1736,304 @@ class RaiseBarrierResponse(_message.Message):
 Global___RaiseBarrierResponse: _TypeAlias = RaiseBarrierResponse  # noqa: Y015
 
 @_typing.final
+class LockOwner(_message.Message):
+    """A transaction that stages its changes. It opens by putting its record with a TTL, under a key that is never used
+    again, and keeps that lease alive. Its locks end only through the record:
+
+    - While the record has the version `opened`, the owner is open.
+    - A later version commits the owner at that timestamp. The first four bytes of the value, big-endian, name the attempt
+      whose changes count. A shorter value commits nothing. This Write must test for the version `opened`.
+    - Without a record, the owner is aborted. So delete a committed record only after Kv.Resolve has confirmed every span
+      in which it has staged changes, and do not put it again.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RECORD_FIELD_NUMBER: _builtins.int
+    OPENED_FIELD_NUMBER: _builtins.int
+    record: _builtins.bytes
+    """The key of the record. It must be a key of SQL that no lock covers."""
+    opened: _builtins.int
+    """The version that the opening put gave it."""
+    def __init__(
+        self,
+        *,
+        record: _builtins.bytes = ...,
+        opened: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["opened", b"opened", "record", b"record"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LockOwner: _TypeAlias = LockOwner  # noqa: Y015
+
+@_typing.final
+class StagedKey(_message.Message):
+    """A key to lock, with a check and an intent."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    class _Check:
+        ValueType = _typing.NewType("ValueType", _builtins.int)
+        V: _TypeAlias = ValueType  # noqa: Y015
+
+    class _CheckEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[StagedKey._Check.ValueType], _builtins.type):
+        DESCRIPTOR: _descriptor.EnumDescriptor
+        CHECK_NONE: StagedKey._Check.ValueType  # 0
+        """Nothing."""
+        CHECK_UNCHANGED: StagedKey._Check.ValueType  # 1
+        """It was neither set nor deleted after `since`."""
+        CHECK_EXISTS: StagedKey._Check.ValueType  # 2
+        """It has a value."""
+        CHECK_ABSENT: StagedKey._Check.ValueType  # 3
+        """It has no value."""
+
+    class Check(_Check, metaclass=_CheckEnumTypeWrapper):
+        """What must be true of the key when it is locked."""
+
+    CHECK_NONE: StagedKey.Check.ValueType  # 0
+    """Nothing."""
+    CHECK_UNCHANGED: StagedKey.Check.ValueType  # 1
+    """It was neither set nor deleted after `since`."""
+    CHECK_EXISTS: StagedKey.Check.ValueType  # 2
+    """It has a value."""
+    CHECK_ABSENT: StagedKey.Check.ValueType  # 3
+    """It has no value."""
+
+    class _Intent:
+        ValueType = _typing.NewType("ValueType", _builtins.int)
+        V: _TypeAlias = ValueType  # noqa: Y015
+
+    class _IntentEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[StagedKey._Intent.ValueType], _builtins.type):
+        DESCRIPTOR: _descriptor.EnumDescriptor
+        INTENT_UNSPECIFIED: StagedKey._Intent.ValueType  # 0
+        """Invalid."""
+        INTENT_KEY_SHARE: StagedKey._Intent.ValueType  # 1
+        """It keeps others from deleting the key."""
+        INTENT_SHARE: StagedKey._Intent.ValueType  # 2
+        """It keeps others from setting or deleting the key."""
+        INTENT_PUT: StagedKey._Intent.ValueType  # 3
+        """It sets the key when it commits."""
+        INTENT_DELETE: StagedKey._Intent.ValueType  # 4
+        """It deletes the key when it commits."""
+
+    class Intent(_Intent, metaclass=_IntentEnumTypeWrapper):
+        """What the owner does with the key."""
+
+    INTENT_UNSPECIFIED: StagedKey.Intent.ValueType  # 0
+    """Invalid."""
+    INTENT_KEY_SHARE: StagedKey.Intent.ValueType  # 1
+    """It keeps others from deleting the key."""
+    INTENT_SHARE: StagedKey.Intent.ValueType  # 2
+    """It keeps others from setting or deleting the key."""
+    INTENT_PUT: StagedKey.Intent.ValueType  # 3
+    """It sets the key when it commits."""
+    INTENT_DELETE: StagedKey.Intent.ValueType  # 4
+    """It deletes the key when it commits."""
+
+    KEY_FIELD_NUMBER: _builtins.int
+    CHECK_FIELD_NUMBER: _builtins.int
+    INTENT_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key."""
+    check: Global___StagedKey.Check.ValueType
+    """The check."""
+    intent: Global___StagedKey.Intent.ValueType
+    """The intent. Required."""
+    value: _builtins.bytes
+    """The new value, for INTENT_PUT."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        check: Global___StagedKey.Check.ValueType = ...,
+        intent: Global___StagedKey.Intent.ValueType = ...,
+        value: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["check", b"check", "intent", b"intent", "key", b"key", "value", b"value"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StagedKey: _TypeAlias = StagedKey  # noqa: Y015
+
+@_typing.final
+class StagedSpan(_message.Message):
+    """Keys that others must neither set nor delete, whether they exist or not."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    START_FIELD_NUMBER: _builtins.int
+    END_FIELD_NUMBER: _builtins.int
+    start: _builtins.bytes
+    """Start of the span (inclusive)."""
+    end: _builtins.bytes
+    """End of the span (exclusive)."""
+    def __init__(
+        self,
+        *,
+        start: _builtins.bytes = ...,
+        end: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end", b"end", "start", b"start"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StagedSpan: _TypeAlias = StagedSpan  # noqa: Y015
+
+@_typing.final
+class StageRequest(_message.Message):
+    """The request of Kv.Stage. It has either keys or spans."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    OWNER_FIELD_NUMBER: _builtins.int
+    ATTEMPT_FIELD_NUMBER: _builtins.int
+    SINCE_FIELD_NUMBER: _builtins.int
+    FREES_SPACE_FIELD_NUMBER: _builtins.int
+    KEYS_FIELD_NUMBER: _builtins.int
+    SPANS_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    attempt: _builtins.int
+    """A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is."""
+    since: _builtins.int
+    """The timestamp at which the keys were read, for CHECK_UNCHANGED."""
+    frees_space: _builtins.bool
+    """As in a WriteRequest. A request without puts does not need this."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    @_builtins.property
+    def owner(self) -> Global___LockOwner:
+        """The owner. Required."""
+
+    @_builtins.property
+    def keys(self) -> _containers.RepeatedCompositeFieldContainer[Global___StagedKey]:
+        """The keys, in ascending order. As many as a write may have operations."""
+
+    @_builtins.property
+    def spans(self) -> _containers.RepeatedCompositeFieldContainer[Global___StagedSpan]:
+        """The spans, in ascending order and without overlaps. At most 1,024."""
+
+    def __init__(
+        self,
+        *,
+        owner: Global___LockOwner | None = ...,
+        attempt: _builtins.int = ...,
+        since: _builtins.int = ...,
+        frees_space: _builtins.bool = ...,
+        keys: _abc.Iterable[Global___StagedKey] | None = ...,
+        spans: _abc.Iterable[Global___StagedSpan] | None = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["owner", b"owner"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["attempt", b"attempt", "frees_space", b"frees_space", "keys", b"keys", "keyspace", b"keyspace", "owner", b"owner", "since", b"since", "spans", b"spans"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StageRequest: _TypeAlias = StageRequest  # noqa: Y015
+
+@_typing.final
+class StageResponse(_message.Message):
+    """The response of Kv.Stage."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TIMESTAMP_FIELD_NUMBER: _builtins.int
+    HAS_CONFLICT_FIELD_NUMBER: _builtins.int
+    RESUME_FIELD_NUMBER: _builtins.int
+    timestamp: _builtins.int
+    """When the locks were taken. It can be used as a snapshot timestamp."""
+    has_conflict: _builtins.bool
+    """Whether the check of a key has failed, now or when this attempt first staged it."""
+    resume: _builtins.bytes
+    """Present if the keys from here on are not locked yet. Repeat the request with only those."""
+    def __init__(
+        self,
+        *,
+        timestamp: _builtins.int = ...,
+        has_conflict: _builtins.bool = ...,
+        resume: _builtins.bytes | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "has_conflict", b"has_conflict", "resume", b"resume", "timestamp", b"timestamp"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__resume: _TypeAlias = _typing.Literal["resume"]  # noqa: Y015
+    _WhichOneofArgType__resume: _TypeAlias = _typing.Literal["_resume", b"_resume"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__resume) -> _WhichOneofReturnType__resume | None: ...
+
+Global___StageResponse: _TypeAlias = StageResponse  # noqa: Y015
+
+@_typing.final
+class ResolveRequest(_message.Message):
+    """The request of Kv.Resolve."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    OWNER_FIELD_NUMBER: _builtins.int
+    START_FIELD_NUMBER: _builtins.int
+    END_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    start: _builtins.bytes
+    """Start of the span (inclusive)."""
+    end: _builtins.bytes
+    """End of the span (exclusive)."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    @_builtins.property
+    def owner(self) -> Global___LockOwner:
+        """The owner. Required."""
+
+    def __init__(
+        self,
+        *,
+        owner: Global___LockOwner | None = ...,
+        start: _builtins.bytes = ...,
+        end: _builtins.bytes = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["owner", b"owner"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end", b"end", "keyspace", b"keyspace", "owner", b"owner", "start", b"start"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ResolveRequest: _TypeAlias = ResolveRequest  # noqa: Y015
+
+@_typing.final
+class ResolveResponse(_message.Message):
+    """The response of Kv.Resolve. It proves that no committed change is left unresolved from `start` up to `resume`, or else
+    up to `end`.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RESUME_FIELD_NUMBER: _builtins.int
+    resume: _builtins.bytes
+    """Present if the span is not done. Repeat the request with this key as its `start`."""
+    def __init__(
+        self,
+        *,
+        resume: _builtins.bytes | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__resume: _TypeAlias = _typing.Literal["resume"]  # noqa: Y015
+    _WhichOneofArgType__resume: _TypeAlias = _typing.Literal["_resume", b"_resume"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__resume) -> _WhichOneofReturnType__resume | None: ...
+
+Global___ResolveResponse: _TypeAlias = ResolveResponse  # noqa: Y015
+
+@_typing.final
 class BatchRequest(_message.Message):
     """A group of requests on a Batch stream. It does not matter how requests are grouped."""
 
@@ -1787,6 +2086,8 @@ class BatchItem(_message.Message):
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     RAISE_BARRIER_FIELD_NUMBER: _builtins.int
     ETCD_FIELD_NUMBER: _builtins.int
+    STAGE_FIELD_NUMBER: _builtins.int
+    RESOLVE_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """Chosen by the client to match the result to the request. Must be unique among the unanswered requests of the
     stream.
@@ -1869,6 +2170,14 @@ class BatchItem(_message.Message):
     def etcd(self) -> Global___EtcdCommand:
         """Only between nodes. Kv.Batch refuses it."""
 
+    @_builtins.property
+    def stage(self) -> Global___StageRequest:
+        """Calls Kv.Stage."""
+
+    @_builtins.property
+    def resolve(self) -> Global___ResolveRequest:
+        """Calls Kv.Resolve."""
+
     def __init__(
         self,
         *,
@@ -1893,12 +2202,14 @@ class BatchItem(_message.Message):
         keep_alive: Global___KeepAliveRequest | None = ...,
         raise_barrier: Global___RaiseBarrierRequest | None = ...,
         etcd: Global___EtcdCommand | None = ...,
+        stage: Global___StageRequest | None = ...,
+        resolve: Global___ResolveRequest | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd"]  # noqa: Y015
+    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve"]  # noqa: Y015
     _WhichOneofArgType_request: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_request) -> _WhichOneofReturnType_request | None: ...
 
@@ -1981,6 +2292,8 @@ class BatchResult(_message.Message):
     KEEP_ALIVE_FIELD_NUMBER: _builtins.int
     RAISE_BARRIER_FIELD_NUMBER: _builtins.int
     ETCD_FIELD_NUMBER: _builtins.int
+    STAGE_FIELD_NUMBER: _builtins.int
+    RESOLVE_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """The id that the client gave the request."""
     etcd: _builtins.bytes
@@ -2061,6 +2374,14 @@ class BatchResult(_message.Message):
     def raise_barrier(self) -> Global___RaiseBarrierResponse:
         """The response of Kv.RaiseBarrier."""
 
+    @_builtins.property
+    def stage(self) -> Global___StageResponse:
+        """The response of Kv.Stage."""
+
+    @_builtins.property
+    def resolve(self) -> Global___ResolveResponse:
+        """The response of Kv.Resolve."""
+
     def __init__(
         self,
         *,
@@ -2085,12 +2406,14 @@ class BatchResult(_message.Message):
         keep_alive: Global___KeepAliveResponse | None = ...,
         raise_barrier: Global___RaiseBarrierResponse | None = ...,
         etcd: _builtins.bytes = ...,
+        stage: Global___StageResponse | None = ...,
+        resolve: Global___ResolveResponse | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "result", b"result", "scan", b"scan", "settle", b"settle", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd"]  # noqa: Y015
+    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve"]  # noqa: Y015
     _WhichOneofArgType_result: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_result) -> _WhichOneofReturnType_result | None: ...
 
@@ -2124,6 +2447,7 @@ class ErrorDetail(_message.Message):
     DENIED_FIELD_NUMBER: _builtins.int
     SPANS_RANGES_FIELD_NUMBER: _builtins.int
     LOCKED_FIELD_NUMBER: _builtins.int
+    LOCKED_BY_FIELD_NUMBER: _builtins.int
     message: _builtins.str
     """Says what is wrong and what to do, for people. The wording may change."""
     @_builtins.property
@@ -2216,6 +2540,12 @@ class ErrorDetail(_message.Message):
         answer. `kind` is `busy` then, so that clients which do not know this field retry.
         """
 
+    @_builtins.property
+    def locked_by(self) -> Global___LockOwner:
+        """RESOURCE_EXHAUSTED. Nothing was done. This owner is open, and has staged a lock that is in the way: retry once its
+        record has changed. `kind` is `busy` then, so that clients which do not know this field retry.
+        """
+
     def __init__(
         self,
         *,
@@ -2239,10 +2569,11 @@ class ErrorDetail(_message.Message):
         denied: Global___Denied | None = ...,
         spans_ranges: Global___SpansRanges | None = ...,
         locked: Global___Locked | None = ...,
+        locked_by: Global___LockOwner | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "message", b"message", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "message", b"message", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["not_leader", "no_leader", "busy", "invalid", "too_large", "too_old", "in_the_future", "too_stale", "disk_reserve", "session_expired", "already_acknowledged", "deadline_exceeded", "outcome_unknown", "wrong_cluster", "given_up", "needs_upgrade"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015

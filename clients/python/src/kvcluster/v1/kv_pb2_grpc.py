@@ -150,6 +150,16 @@ class KvStub:
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.SerializeToString,
                 response_deserializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.FromString,
                 _registered_method=True)
+        self.Stage = channel.unary_unary(
+                '/kvcluster.v1.Kv/Stage',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.StageRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.StageResponse.FromString,
+                _registered_method=True)
+        self.Resolve = channel.unary_unary(
+                '/kvcluster.v1.Kv/Resolve',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.FromString,
+                _registered_method=True)
         self.Batch = channel.stream_stream(
                 '/kvcluster.v1.Kv/Batch',
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.BatchRequest.SerializeToString,
@@ -330,6 +340,24 @@ class KvServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Stage(self, request, context):
+        """For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+        the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+        `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+        keys and the record. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Resolve(self, request, context):
+        """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+        `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Batch(self, request_iterator, context):
         """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
         cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -435,6 +463,16 @@ def add_KvServicer_to_server(servicer, server):
                     servicer.RaiseBarrier,
                     request_deserializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.FromString,
                     response_serializer=kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.SerializeToString,
+            ),
+            'Stage': grpc.unary_unary_rpc_method_handler(
+                    servicer.Stage,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.StageRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.StageResponse.SerializeToString,
+            ),
+            'Resolve': grpc.unary_unary_rpc_method_handler(
+                    servicer.Resolve,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.SerializeToString,
             ),
             'Batch': grpc.stream_stream_rpc_method_handler(
                     servicer.Batch,
@@ -976,6 +1014,60 @@ class Kv:
             '/kvcluster.v1.Kv/RaiseBarrier',
             kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierRequest.SerializeToString,
             kvcluster_dot_v1_dot_kv__pb2.RaiseBarrierResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Stage(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/Stage',
+            kvcluster_dot_v1_dot_kv__pb2.StageRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.StageResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Resolve(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/Resolve',
+            kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.FromString,
             options,
             channel_credentials,
             insecure,

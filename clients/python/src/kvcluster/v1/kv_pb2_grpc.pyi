@@ -115,6 +115,16 @@ class KvStub:
     timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
     call takes the right to write the key "\\xffsql/v". Safe to retry.
     """
+    Stage: _grpc.UnaryUnaryMultiCallable[_kv_pb2.StageRequest, _kv_pb2.StageResponse]
+    """For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+    the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+    `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+    keys and the record. Safe to retry.
+    """
+    Resolve: _grpc.UnaryUnaryMultiCallable[_kv_pb2.ResolveRequest, _kv_pb2.ResolveResponse]
+    """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+    `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
+    """
     Batch: _grpc.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
     cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -206,6 +216,16 @@ class KvAsyncStub(KvStub):
     depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
     timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
     call takes the right to write the key "\\xffsql/v". Safe to retry.
+    """
+    Stage: _aio.UnaryUnaryMultiCallable[_kv_pb2.StageRequest, _kv_pb2.StageResponse]  # type: ignore[assignment]
+    """For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+    the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+    `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+    keys and the record. Safe to retry.
+    """
+    Resolve: _aio.UnaryUnaryMultiCallable[_kv_pb2.ResolveRequest, _kv_pb2.ResolveResponse]  # type: ignore[assignment]
+    """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+    `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
     """
     Batch: _aio.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]  # type: ignore[assignment]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
@@ -409,6 +429,28 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         depends on, such as a schema, without reading it each time: whoever still finds the barrier lower has an earlier
         timestamp than any write that is sent after this call has returned. There is one barrier, and kv-sql uses it. So the
         call takes the right to write the key "\\xffsql/v". Safe to retry.
+        """
+
+    @_abc_1.abstractmethod
+    def Stage(
+        self,
+        request: _kv_pb2.StageRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.StageResponse, _abc.Awaitable[_kv_pb2.StageResponse]]:
+        """For kv-sql: locks keys of SQL for a transaction of any size, and stores its changes as intents. One later Write of
+        the owner's record commits them all: see LockOwner. The locks are taken even if a check fails. Fails with
+        `locked_by`, and takes nothing, if an open owner has a lock in the way. Takes the right to read and to write the
+        keys and the record. Safe to retry.
+        """
+
+    @_abc_1.abstractmethod
+    def Resolve(
+        self,
+        request: _kv_pb2.ResolveRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.ResolveResponse, _abc.Awaitable[_kv_pb2.ResolveResponse]]:
+        """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
+        `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
         """
 
     @_abc_1.abstractmethod
