@@ -12,9 +12,9 @@ use raft::{LogIndex, RangeId};
 use storage::engine::Span;
 use storage::key::{
     DecodeError, Local, Tag, after_versions, decode_local, decode_ttl, decode_value, decode_version,
-    encode_leased, encode_value, etcd, filter_prefix, holds_span, lease, local, local_span, seek_version,
-    session_writes_span, sessions_span, split_version, user_key, user_span, version, version_prefix,
-    versions_span,
+    encode_leased, encode_value, etcd, filter_prefix, holds_span, intent, lease, local, local_span,
+    seek_version, session_writes_span, sessions_span, split_version, user_key, user_span, version,
+    version_prefix, versions_span,
 };
 use storage::{FIRST_RANGE, Ttl};
 
@@ -53,6 +53,8 @@ fn some_local() -> impl Strategy<Value = Local> {
         timestamp().prop_map(|of| Local::Description(RangeId(of.0))),
         timestamp().prop_map(|of| Local::Merged(RangeId(of.0))),
         timestamp().prop_map(Local::Session),
+        timestamp().prop_map(Local::Holder),
+        timestamp().prop_map(Local::HeldSpans),
         (timestamp(), timestamp()).prop_map(|(session, number)| Local::SessionWrite(session, number.0)),
         timestamp().prop_map(|id| Local::Hold(id.0)),
         timestamp().prop_map(|index| Local::Term(LogIndex(index.0))),
@@ -314,6 +316,12 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::SessionWrite(Timestamp(3), 4)), b"\x11\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04");
     assert_eq!(of(Local::Hold(5)), b"\x20\0\0\0\0\0\0\0\x05");
     assert_eq!(of(Local::Term(LogIndex(6))), b"\x21\0\0\0\0\0\0\0\x06");
+    assert_eq!(of(Local::Holder(Timestamp(7))), b"\x32\0\0\0\0\0\0\0\x07");
+    assert_eq!(of(Local::HeldSpans(Timestamp(7))), b"\x33\0\0\0\0\0\0\0\x07");
+    assert_eq!(
+        intent(Timestamp(1), b"k"),
+        b"\x21\0\0\0\0\0\0\0\x01\x40k\x00\x01\xff\xff\xff\xff\xff\xff\xff\xfe"
+    );
     assert_eq!([Local::EtcdRevisions, Local::EtcdSwept].map(of), [[0x60], [0x62]]);
     assert_eq!(of(Local::EtcdLease(-2)), b"\x61\xff\xff\xff\xff\xff\xff\xff\xfe");
     assert_eq!(etcd::attachment(2, b"k"), b"\x01\0\0\0\0\0\0\0\x01\x63\0\0\0\0\0\0\0\x02k");

@@ -14,6 +14,7 @@ use store::command::effects::{
     MergeStep, Record, SessionUse, Split, Written, decode, encode, verify,
 };
 use store::command::etcd::{self, EventId, Grant, Metadata, Previous, Revisions, Update};
+use store::command::intent::{Intent, KeySet, LockOwner, Mode, NewIntent, ResolvedIntents, Staged};
 use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 use store::command::request::WriteOutcome;
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
@@ -162,6 +163,29 @@ fn of_transactions(
     ]
 }
 
+/// Returns the entries that stage and resolve intents, with every part that they can have.
+fn of_intents(value: Bytes, attempt: u32, at: Timestamp) -> [Body; 2] {
+    let locks = [Mode::KeyShare, Mode::Share, Mode::NoKeyUpdate, Mode::Update].map(Intent::Lock);
+    let intents = locks.into_iter().chain([Intent::Put(value.clone()), Intent::Delete]).zip(b'a'..);
+    let intents = intents.map(|(intent, key)| NewIntent {
+        key: vec![key].into(),
+        intent,
+        has_conflict: key == b'b',
+        replaces: (key == b'e').then_some(300),
+    });
+    let spans =
+        vec![Bounds { start: "k".into(), end: "m".into() }, Bounds { start: "x".into(), end: Bytes::new() }];
+    let (holder, owner) = (Timestamp(5), LockOwner { record: "record".into(), opened: at });
+    let changes = vec![Change::new("e".into(), Some(value)), Change::new("f".into(), None)];
+    let left = KeySet::of(spans.clone()).filter(|_| attempt.is_multiple_of(2));
+    [
+        Body::Stage(Staged { holder, owner, attempt, intents: intents.collect(), spans }.into()),
+        Body::ResolveIntents(
+            ResolvedIntents { holder, version: at, changes, discarded: vec![("a".into(), 300)], left }.into(),
+        ),
+    ]
+}
+
 fn owner() -> impl Strategy<Value = Option<Owner>> {
     any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
 }
@@ -200,6 +224,8 @@ prop_compose! {
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
+        (bytes(9), any::<u32>(), timestamp(), 0..2_usize)
+            .prop_map(|(value, attempt, at, kind)| of_intents(value, attempt, at)[kind].clone()),
         (written(), record(), bytes(9), value(), timestamp(), 0..5usize).prop_map(
             |(written, record, key, end, at, kind)| {
                 of_transactions(written, record, key, end, at).swap_remove(kind)
@@ -544,6 +570,7 @@ fn samples() -> Vec<(&'static str, Effects)> {
             ("etcd-unchanged", Body::Etcd(Box::default())),
             ("etcd", Body::Etcd(etcd_sample(owner).into())),
         ])
+        .chain(["stage", "resolve-intents"].into_iter().zip(of_intents("v".into(), 2, Timestamp(77))))
         .map(|(name, body)| (name, effects_of(body)))
         .collect()
 }
@@ -607,5 +634,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter((1..=31).chain([35, 36])));
+    assert_eq!(kinds, Vec::from_iter((1..=31).chain(35..=38)));
 }

@@ -24,6 +24,7 @@ mod restores;
 mod scale;
 mod snapshots;
 mod space;
+mod staging;
 mod suspicion;
 mod timestamps;
 mod tombstones;

@@ -99,7 +99,7 @@ const RESERVE: u64 = 640_000;
 
 impl World {
     /// Returns a cluster that is split at these keys, and whose nodes are all below their reserve.
-    fn without_space(splits: &[&str]) -> Self {
+    pub fn without_space(splits: &[&str]) -> Self {
         let mut world = World::split_with(splits, |settings| settings.reserve_bytes = RESERVE);
         world.set_free_bytes(RESERVE);
         world

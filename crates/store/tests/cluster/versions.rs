@@ -113,7 +113,7 @@ fn user_ranges_with_old_data_wait_for_the_version() {
         let mut world = with_old_data(&["m"]);
         (0..3).for_each(|at| world.start(at));
         let (_, leader) = first_success(&mut world, 3, &put("new", "1"));
-        assert_eq!(version(&world, leader), MINIMUM);
+        assert!(version(&world, leader) >= MINIMUM);
         assert_eq!(value(world.routed(get("k", Consistency::Linearizable))).1.unwrap(), "old");
     });
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use keys::{Bounds, KeyPosition};
-use store::command::request::{Content, RequestError, Token};
+use store::command::request::{Content, Limits, RequestError, Token};
 use store::mutant::Mutant;
 use store::watch::{LocalKeys, Response, Settings, WatchError, WatchId, Watches};
 
 use crate::cluster::ranges::bytes;
+use crate::cluster::staging::{numbers, puts};
 use crate::cluster::timestamps::{FAR, with_local_rule};
 use crate::cluster::world::World;
 use crate::cluster::{catches, put, written};
@@ -99,5 +100,35 @@ fn a_watch_gets_the_local_write_after_its_first_response() {
         let id = watching.watches.open(&Bounds { start: bytes("b"), end: bytes("d") }, None).unwrap();
         let start = watching.read(id).unwrap().checkpoint;
         assert!(written(watching.world.answer(FAR, put("c", "v")).unwrap()) > start);
+    });
+}
+
+#[test]
+fn a_staged_commit_that_does_not_fit_into_memory_is_sent_page_by_page() {
+    catches(Mutant::LargeCommitBuffered, || {
+        let limits = Limits { batch_operations: 4, delete_range_keys: 4, page_keys: 4, ..Limits::default() };
+        let settings = Settings { limits, buffer_bytes: 500, total_bytes: 5_000, ..Settings::default() };
+        let world = World::split_with(["h", "p"], |settings| settings.limits.page_keys = 4);
+        let mut watching = Watching { world, watches: Watches::new(settings), sent: BTreeMap::new() };
+        let id = watching.watches.open(&Bounds { start: bytes("a"), end: bytes("p") }, None).unwrap();
+        watching.read(id).unwrap();
+
+        let (keys, owner) = ([numbers("a", 100), numbers("k", 100)].concat(), watching.world.open_owner("r"));
+        watching.world.stage(puts(&owner, &keys, "new")).unwrap();
+        let before = written(watching.world.routed(put("m", "before")).unwrap());
+        assert_eq!(watching.read(id).unwrap().events[0].version, before, "an open owner holds up no watch");
+        let decided = watching.world.decide(&owner, 1);
+        let after = written(watching.world.routed(put("b", "after")).unwrap());
+
+        let (mut events, mut checkpoint) = (Vec::new(), before);
+        while checkpoint < after {
+            let response = watching.read(id).unwrap();
+            assert!(watching.watches.status(watching.world.time).buffered_bytes <= 2_000);
+            assert!(response.events.iter().all(|event| event.version > checkpoint));
+            events.extend(response.events.into_iter().map(|event| (event.version, event.key)));
+            checkpoint = response.checkpoint;
+        }
+        let expected = keys.iter().map(|key| (decided, bytes(key))).chain([(after, bytes("b"))]);
+        assert_eq!(events, expected.collect::<Vec<_>>());
     });
 }

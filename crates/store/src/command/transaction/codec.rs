@@ -397,7 +397,31 @@ mod tests {
             TxnStep::Resolve(Some(other)),
             TxnStep::Resolved(key()),
         ];
-        votes.map(TxnStep::Vote).chain(others).collect()
+        votes.map(TxnStep::Vote).chain(others).chain(steps_of_owners()).collect()
+    }
+
+    fn steps_of_owners() -> [TxnStep; 5] {
+        let at = Timestamp(3);
+        let owner = crate::command::intent::LockOwner { record: "r".into(), opened: at };
+        [
+            TxnStep::Vote(Vote::Refused(RequestError::LockedBy { owner })),
+            TxnStep::ReadRecord,
+            TxnStep::Verdict(Verdict::Open(at)),
+            TxnStep::Verdict(Verdict::Committed { at, attempt: 2 }),
+            TxnStep::Verdict(Verdict::Missing(at)),
+        ]
+    }
+
+    #[test]
+    fn the_bytes_of_messages_about_owners_never_change() {
+        let at = &b"\x03\0\0\0\0\0\0\0"[..];
+        let expected: [&[&[u8]]; 5] =
+            [&[b"\x0f\x01r", at], &[b"\x10"], &[b"\x11", at], &[b"\x12", at, b"\x02"], &[b"\x13", at]];
+        for (step, expected) in steps_of_owners().into_iter().zip(expected) {
+            let mut bytes = Vec::new();
+            Writer::new(&mut bytes).message(&message(step));
+            assert_eq!(bytes, [&b"\x07\0\0\0\0\0\0\0\x01a\x01m"[..], &expected.concat()].concat());
+        }
     }
 
     fn message(step: TxnStep) -> Message {

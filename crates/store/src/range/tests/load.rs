@@ -11,6 +11,7 @@ use storage::memory::MemoryEngine;
 use super::access::{own, set_policy};
 use super::fixture::{Leader, RANGE, bytes, condition, load, numbered, operations, put, put_if};
 use crate::command::effects::{Body, Ceiling, Change, Written};
+use crate::command::intent::{Intent, LockOwner, NewIntent, Staged};
 use crate::command::request::Test;
 use crate::command::transaction::{Commit, Lock, Priority};
 use crate::range::{Descriptor, FIRST_USER_RANGE, RangeState, StateError, apply};
@@ -60,6 +61,7 @@ const STORED_2: &str = include_str!("local_state_2.txt");
 const STORED_3: &str = include_str!("local_state_3.txt");
 const STORED_4: &str = include_str!("local_state_4.txt");
 const STORED_5: &str = include_str!("local_state_5.txt");
+const STORED_13: &str = include_str!("local_state_13.txt");
 
 #[test]
 fn the_format_of_range_local_state_never_changes() {
@@ -142,6 +144,28 @@ fn the_format_of_conflicts_locks_and_commits_never_changes() {
     leader.commit();
     assert_eq!(load(&leader.engine), Ok(leader.state));
     assert_eq!(stored(&leader.engine), STORED_5);
+}
+
+/// Stages a put and a span, and returns the id of their holder.
+pub(super) fn stage(leader: &mut Leader) -> Timestamp {
+    leader.accept_body(Body::SetClusterVersion { version: ClusterVersion::INTENTS });
+    leader.commit();
+    let (opened, holder) = (leader.put("r", "open"), leader.overlay.timestamp().next());
+    let put =
+        NewIntent { key: bytes("a"), intent: Intent::Put(bytes("1")), has_conflict: true, replaces: None };
+    let (owner, spans) =
+        (LockOwner { record: bytes("r"), opened }, vec![Bounds { start: bytes("k"), end: bytes("m") }]);
+    leader.accept_body(Body::Stage(Staged { holder, owner, attempt: 2, intents: vec![put], spans }.into()));
+    leader.commit();
+    holder
+}
+
+#[test]
+fn the_format_of_holders_never_changes() {
+    let mut leader = Leader::new();
+    stage(&mut leader);
+    assert_eq!(load(&leader.engine), Ok(leader.state));
+    assert_eq!(stored(&leader.engine), STORED_13);
 }
 
 fn stored(engine: &MemoryEngine) -> String {

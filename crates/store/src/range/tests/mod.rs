@@ -6,6 +6,7 @@ mod conditions;
 mod fixture;
 mod garbage;
 mod history;
+mod intents;
 mod load;
 mod model;
 mod operations;

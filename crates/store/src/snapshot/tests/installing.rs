@@ -9,7 +9,7 @@ use storage::key::{Local, local, version};
 use super::fixture::{Log, Node, RANGE, Random, SUPPORTED, applied_value, carry, fetch_of};
 use crate::range::StateError;
 use crate::snapshot::FormatError;
-use crate::snapshot::{InstallError, Receiving, Stage, finish_intent};
+use crate::snapshot::{Head, InstallError, Receiving, Stage, finish_intent};
 use crate::types::ClusterVersion;
 
 /// Creates a sender, and a receiver that has fetched its snapshot and has other data in its engine.
@@ -105,6 +105,17 @@ fn a_damaged_staging_area_is_not_adopted() {
     let finished = finish_intent(&receiver.engine, &install.intent(), SUPPORTED);
     assert!(matches!(finished, Err(InstallError::State(StateError::Engine(EngineError::Corruption { .. })))));
     assert_eq!(applied_value(&receiver.engine), None);
+}
+
+#[test]
+fn the_holders_of_intents_follow_what_earlier_programs_have_in_a_head() {
+    let (_, mut receiver) = received(1);
+    let without = receiver.snapshots.install().unwrap().head().clone();
+    let with = Head { holders: vec![Timestamp(3), Timestamp(4)], ..without.clone() };
+    let [old, new] = [&without, &with].map(|head| head.encode().split_last_chunk::<4>().unwrap().0.to_vec());
+    assert_eq!(new, [&old[..], b"\x02\x03\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\0"].concat());
+    assert_eq!(Head::decode(&with.encode()), Ok(with));
+    assert!(Head::decode(&Head { holders: vec![Timestamp(3); 2], ..without }.encode()).is_err());
 }
 
 #[test]
