@@ -64,14 +64,18 @@ fn check_reported(
 ) -> Result<(), Violation> {
     let Drill { assessment, surveys, .. } = drill;
     let detail = || format!("{key:?} lacks {version:?}: {assessment:#?}\n{surveys:#?}");
-    let transaction = match &monitor.model.commands[&version].body {
+    let effects = &monitor.model.commands[&version];
+    let transaction = match &effects.body {
         Body::Commit(_, commit) => Some(commit.transaction.0),
         _ => None,
     };
-    let is_doubtful = transaction.is_some_and(|id| assessment.doubtful.contains_key(&id));
+    let owner = monitor.model.decides(effects).map(|opened| opened.0);
+    let is_doubtful = transaction.into_iter().chain(owner).any(|id| assessment.doubtful.contains_key(&id));
     if assessment.condition_at(key) == Condition::Intact {
         return ensure(is_doubtful, "intact spans keep every acknowledged write", detail);
     }
+    // Staged changes are no part of the write that decides on them.
+    let transaction = transaction.filter(|_| owner.is_none() || !monitor.model.staged_keys.contains(key));
     let is_locked = locks_at(drill, key).any(|lock| Some(lock.transaction) == transaction);
     ensure(is_doubtful || !is_locked, "discarded locks of committed transactions are reported", detail)?;
     let states = surveys.iter().flat_map(|survey| &survey.replicas).flat_map(|replica| &replica.committed);

@@ -61,6 +61,8 @@ marks! {
     Doubtful => "doubtful transactions",
     /// A commit had parts in damaged spans.
     Torn => "commits with parts in damaged spans",
+    /// A new cluster began with intents.
+    Intents => "recovered clusters that resolved intents",
     /// A key of the etcd keyspace was compared.
     EtcdKey => "etcd keys that were kept",
     /// A new cluster was started.
@@ -74,6 +76,13 @@ enum Mutant {
     Plan(of_plan::Mutant),
     /// On the disk.
     Disk(of_disk::Mutant),
+}
+
+fn is_of_staging(mutant: Mutant) -> bool {
+    matches!(
+        mutant,
+        Mutant::Plan(of_plan::Mutant::IntentsDropped | of_plan::Mutant::DoubtfulIntentsNotReported)
+    )
 }
 
 /// Recoveries from the disks of whole nodes.
@@ -92,6 +101,10 @@ impl Simulation for Recoveries {
         of_plan.chain(of_disk::Mutant::ALL.iter().map(|of| (of.name(), Mutant::Disk(*of)))).collect()
     }
 
+    fn is_hunted_in(mutant: Mutant, seed: u64) -> bool {
+        !is_of_staging(mutant) || Plan::has_staging(seed) && Plan::splits(seed)
+    }
+
     fn faults(seed: u64) -> Vec<Fault> {
         Plan::draw(seed).faults
     }
@@ -107,6 +120,9 @@ impl Simulation for Recoveries {
         // Its clients would only slow down the hunt for planted bugs.
         if Plan::has_etcd(job.seed) && job.mutant.is_none() {
             plan.add_etcd(job.seed);
+        }
+        if Plan::has_staging(job.seed) && job.mutant.is_none_or(is_of_staging) {
+            plan.add_staging(job.seed);
         }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {
@@ -129,10 +145,14 @@ fn run(world: &mut World, seed: u64, counts: &mut Counts<Mark>, checked: &mut u6
         // The moments between the steps of a split, a merge or a commit are short.
         if world.now >= next || world.monitor.is_between_steps() && rng.per_mille(2) {
             next = world.now + rng.below(2 * world.plan.end / DRILLS);
-            let Some(drill) = drill::Drill::run(world, &mut rng)? else { continue };
+            let Some(mut drill) = drill::Drill::run(world, &mut rng)? else { continue };
             drill.count(counts);
-            *checked += check::check(&world.monitor, &drill)?;
             counts.add(Mark::EtcdKey, etcd::check(&world.monitor, &drill)?);
+            if drill.plan.ranges.iter().any(|range| !range.intents.is_empty()) {
+                serve::resolve_intents(&mut drill, &mut rng)?;
+                counts.hit(Mark::Intents);
+            }
+            *checked += check::check(&world.monitor, &drill)?;
             if rng.below(DRILLS) == 0 {
                 serve::serve(drill, &mut rng)?;
                 counts.hit(Mark::Served);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use keys::{LOWEST_KEY, Timestamp};
+use proto::admin::v1::SurveyResponse;
 use storage::log_store::LogStore;
 use store::command::request::{
     Consistency, Operation, Query, Read, Request, RequestError, Response, Result as Answer, Token, Write,
@@ -27,15 +28,27 @@ struct Cluster {
     tokens: u64,
 }
 
-pub(crate) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
-    let Drill { surveys, plan, disks, settings, now, .. } = drill;
-    let mut cluster = Cluster { nodes: BTreeMap::new(), now, heartbeat: settings.raft.heartbeat, tokens: 0 };
-    for (mut disk, survey) in disks.into_iter().zip(surveys) {
-        let start = Start { now, disk: disk.id, nonce: rng.next(), seed: rng.next(), free_bytes: 1 << 40 };
-        let store =
-            Store::open(&mut disk.log, disk.engine.clone(), settings.clone(), start).map_err(failed)?;
-        cluster.nodes.insert(survey.node, (disk, store));
+/// Runs the cluster until it has resolved the intents that it began with, and stops it again.
+pub(crate) fn resolve_intents(drill: &mut Drill, rng: &mut Rng) -> Result<(), Violation> {
+    let mut cluster = Cluster::start(drill, rng)?;
+    for _ in 0..TIMEOUT_HEARTBEATS {
+        if cluster
+            .nodes
+            .values()
+            .flat_map(|(_, store)| store.states())
+            .all(|state| state.holders().is_empty())
+        {
+            let disk = |survey: &SurveyResponse| cluster.nodes.remove(&survey.node).map(|(disk, _)| disk);
+            drill.disks = drill.surveys.iter().filter_map(disk).collect();
+            return Ok(());
+        }
+        cluster.beat()?;
     }
+    Err(Violation::new("a recovered cluster resolves its intents", format!("{:?}", drill.plan)))
+}
+
+pub(crate) fn serve(mut drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
+    let (mut cluster, plan) = (Cluster::start(&mut drill, rng)?, drill.plan);
     let opening = Timestamp(plan.opening);
     for range in plan.ranges {
         let key = range.start.max(Bytes::from_static(LOWEST_KEY));
@@ -52,6 +65,21 @@ pub(crate) fn serve(drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
 }
 
 impl Cluster {
+    /// Starts the nodes, which take the disks of the drill.
+    fn start(drill: &mut Drill, rng: &mut Rng) -> Result<Self, Violation> {
+        let (now, settings) = (drill.now, &drill.settings);
+        let mut cluster =
+            Cluster { nodes: BTreeMap::new(), now, heartbeat: settings.raft.heartbeat, tokens: 0 };
+        for (mut disk, survey) in drill.disks.drain(..).zip(&drill.surveys) {
+            let start =
+                Start { now, disk: disk.id, nonce: rng.next(), seed: rng.next(), free_bytes: 1 << 40 };
+            let store =
+                Store::open(&mut disk.log, disk.engine.clone(), settings.clone(), start).map_err(failed)?;
+            cluster.nodes.insert(survey.node, (disk, store));
+        }
+        Ok(cluster)
+    }
+
     /// Sends a request to one node after the other, until it is served.
     fn call(&mut self, request: &Request) -> Result<Answer<Response>, Violation> {
         let first = Token(self.tokens + 1);

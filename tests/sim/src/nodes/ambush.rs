@@ -62,6 +62,11 @@ impl World {
             self.lay_ambush([&lock.anchor, &access.keys.start]);
             self.probe_lock(&lock);
         }
+        for [record, key] in std::mem::take(&mut self.monitor.fresh_intents) {
+            if self.healing.is_none() && self.monitor.is_split() {
+                self.lay_ambush([&record, &key]);
+            }
+        }
     }
 
     /// Delays and duplicates some control messages about transactions.

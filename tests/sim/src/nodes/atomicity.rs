@@ -1,13 +1,15 @@
-//! Rules of commits over several ranges: the logs agree on each outcome, and prove what the ranges tell each other.
+//! Rules of commits over several ranges, and of staged ones: the logs agree on each outcome, and prove what the ranges tell each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use keys::Timestamp;
+use keys::{Bounds, Timestamp};
 use raft::RangeId;
 use storage::engine::Engine;
-use store::command::effects::{Body, Effects};
+use store::command::effects::{Body, Change, Effects};
+use store::command::intent::{LockOwner, Verdict};
 use store::command::transaction::{Failure, Found, Message, TxnStep, Vote};
+use store::range::RangeState;
 use store::range::read::Reader;
 
 use super::check::ensure;
@@ -58,6 +60,19 @@ impl Monitor {
                     lock.map(|lock| self.model.committed(*transaction).filter(|at| lock.written_at < *at));
                 ensure(expected == Some(*committed), ONE_OUTCOME, detail)
             }
+            Body::ResolveIntents(resolved) => {
+                let decision = self.model.commands.get(&resolved.version).map(|of| self.model.changes_of(of));
+                let is_decided = |change: &Change| {
+                    decision.as_ref().and_then(|of| of.get(&change.key)) == Some(&change.value)
+                };
+                let is_new =
+                    |change: &Change| !self.has_version(&change.key, resolved.version, change.value.as_ref());
+                ensure(
+                    resolved.changes.iter().all(|change| is_decided(change) && is_new(change)),
+                    ONE_OUTCOME,
+                    detail,
+                )
+            }
             Body::ForgetCommits(all) => {
                 let is_early = all.iter().any(|transaction| self.is_unresolved(*transaction, &[], &[]));
                 ensure(!is_early, "a commit outlives its locks", detail)
@@ -74,6 +89,7 @@ impl Monitor {
                 TxnStep::Prepare(..)
                 | TxnStep::Blocked
                 | TxnStep::Inquire { .. }
+                | TxnStep::ReadRecord
                 | TxnStep::Vote(Vote::Refused(_) | Vote::Failed(Failure { found: Found::Conflict(_), .. })) => {
                     true
                 }
@@ -90,6 +106,11 @@ impl Monitor {
                 }
                 TxnStep::Resolve(told) => *told == committed,
                 TxnStep::Resolved(end) => !self.is_unresolved(transaction, &message.from, end),
+                TxnStep::Verdict(Verdict::Open(at)) => {
+                    self.model.get(&message.from, *at).is_some_and(|(version, _)| version == transaction)
+                }
+                TxnStep::Verdict(Verdict::Committed { at, .. }) => self.model.has_version(&message.from, *at),
+                TxnStep::Verdict(Verdict::Missing(at)) => self.model.get(&message.from, *at).is_none(),
             };
             ensure(holds, "ranges tell each other what their logs show", || format!("{message:?}"))?;
         }
@@ -98,22 +119,44 @@ impl Monitor {
 
     /// Returns a range that still has a lock or the record of a commit.
     pub(super) fn range_with_transaction(&self) -> Option<RangeId> {
-        let mut ranges = self.user_ranges();
-        ranges
-            .find(|(_, of)| of.state.locks().iter().len() + of.state.commits().len() > 0)
-            .map(|(range, _)| range)
+        let has_any =
+            |of: &RangeState| of.locks().iter().len() + of.commits().len() + of.holders().iter().len() > 0;
+        self.ranges.iter().find(|(_, of)| !of.is_merged && has_any(&of.state)).map(|(range, _)| *range)
+    }
+
+    /// Returns whether the references have stored exactly this version. A tombstone shows by hiding an older value.
+    fn has_version(&self, key: &[u8], at: Timestamp, value: Option<&Bytes>) -> bool {
+        let found = Reader::new(&self.engine.view(), at, || Timestamp::ZERO).get(key);
+        found.is_ok_and(|found| {
+            found.map(|found| (found.version, found.value)) == value.map(|value| (at, value.clone()))
+        })
+    }
+
+    /// Checks the claim that an owner has no committed change left to resolve on some keys.
+    pub(super) fn check_resolved(&self, owner: &LockOwner, keys: &Bounds) -> Result<(), Violation> {
+        let end = [&owner.record[..], &[0]].concat().into();
+        let ended = self.model.next_versions(owner.record.clone(), end, owner.opened).next();
+        let is_resolved = ended.is_some_and(|at| {
+            let mut changes = self.model.changes_of(&self.model.commands[&at]).into_iter();
+            changes.all(|(key, value)| {
+                !keys.contains(&key)
+                    || !self.model.staged_keys.contains(&key)
+                    || self.has_version(&key, at, value.as_ref())
+            })
+        });
+        ensure(is_resolved, "a record outlives the intents that it commits", || {
+            format!("{owner:?} in {keys:?}")
+        })
     }
 
     /// Checks at the end of a run that the references, which keep all versions, have every change of every commit.
     pub(super) fn check_commits(&self) -> Result<(), Violation> {
-        let view = self.engine.view();
-        for (at, effects) in self.model.commands.iter().filter(|(_, of)| matches!(of.body, Body::Commit(..)))
-        {
+        let is_commit =
+            |of: &Effects| matches!(of.body, Body::Commit(..)) || self.model.decides(of).is_some();
+        for (at, effects) in self.model.commands.iter().filter(|(_, of)| is_commit(of)) {
             for (key, value) in self.model.changes_of(effects) {
-                let found = Reader::new(&view, *at, || Timestamp::ZERO).get(&key);
-                let found = found.ok().map(|found| found.map(|found| (found.version, found.value)));
-                ensure(found == Some(value.map(|value| (*at, value))), ONE_OUTCOME, || {
-                    format!("{key:?} is {found:?} after {effects:?}")
+                ensure(self.has_version(&key, *at, value.as_ref()), ONE_OUTCOME, || {
+                    format!("{key:?} is not {value:?} after {effects:?}")
                 })?;
             }
         }

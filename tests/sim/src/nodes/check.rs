@@ -168,11 +168,14 @@ impl Check<'_> {
         !self.missed(query, at).any(|write| seen.was_shown(write, done.invoked_at.saturating_sub(1)))
     }
 
-    /// Returns whether a page ends where a range does, within the scan and exactly between its rows and the `rest`.
-    fn ends_with_range(&self, scan: &Scan, page: &Page, rest: &[Bytes]) -> bool {
+    /// Returns whether a page ends where a range does, or before an intent. That must be within the scan, and exactly
+    /// between its rows and the `rest`.
+    fn ends_early(&self, scan: &Scan, page: &Page, rest: &[Bytes]) -> bool {
         page.resume.as_ref().is_some_and(|resume| {
             let follows = |key: &Bytes| (key >= resume) != scan.reverse;
-            self.model.boundaries.contains(resume)
+            let next = if scan.reverse { resume.strip_suffix(&[0]) } else { Some(&resume[..]) };
+            (self.model.boundaries.contains(resume)
+                || next.is_some_and(|key| self.model.staged_keys.contains(key)))
                 && *resume != scan.start
                 && within(resume, &scan.start, &scan.end)
                 && rest.iter().all(follows)
@@ -208,7 +211,7 @@ impl Check<'_> {
         let rest = &expected[page.rows.len()..];
         match (&page.resume, page.rows.last()) {
             (None, _) => ensure(rest.is_empty(), rule, detail),
-            _ if self.ends_with_range(scan, page, rest) => Ok(()),
+            _ if self.ends_early(scan, page, rest) => Ok(()),
             (Some(resume), Some(last)) => {
                 let behind =
                     if scan.reverse { last.key.clone() } else { [&last.key[..], &[0]].concat().into() };

@@ -171,6 +171,8 @@ impl Client {
             | Response::TxnStep(_)
             | Response::Changes(_)
             | Response::KeptAlive(_)
+            | Response::Staged { .. }
+            | Response::Resolved { .. }
             | Response::Etcd(_) => {}
             Response::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);
@@ -241,6 +243,7 @@ impl World {
         }
         let Some(mut request) = self.choose(client) else { return Ok(()) };
         self.use_barrier(client, &mut request);
+        self.spare_records(&mut request);
         match request {
             Request::ReleaseHold { id } => self.monitor.rules.release(id),
             Request::CloseSession { session } => self.monitor.rules.close(session),
@@ -319,6 +322,7 @@ impl World {
     ) -> Result<bool, Violation> {
         Ok(self.watch_answered(token, answer)
             || self.holder_answered(token, answer)?
+            || self.stager_answered(token, answer)?
             || self.etcd_answered(token, answer)?)
     }
 
@@ -492,6 +496,7 @@ impl World {
                 self.coverage.hit(Mark::LockStranded);
                 self.again(client)
             }
+            RequestError::LockedBy { .. } if matches!(op.request, Request::Write(_)) => self.again(client),
             RequestError::DiskReserve { nodes } => {
                 self.coverage.hit(Mark::DiskReserve);
                 let was_short = |node| self.address.get(node).is_some_and(|host| self.hosts[*host].was_short);
@@ -538,6 +543,7 @@ impl World {
             RequestError::Invalid { .. }
             | RequestError::AlreadyAcknowledged { .. }
             | RequestError::NotOwner { .. }
+            | RequestError::LockedBy { .. }
             | RequestError::SpansRanges { .. }
             | RequestError::NeedsUpgrade { .. }
             | RequestError::BookmarkChanged

@@ -1,7 +1,10 @@
 //! What was injected into whole nodes, and which rare paths the nodes and their clients reached.
 
+use std::collections::BTreeSet;
+
 use raft::Counters;
 use store::command::effects::Body;
+use store::command::intent::KeySet;
 use store::command::request::{
     Consistency, Operation, Read, Request, RequestError, Response, Write, WriteOutcome,
 };
@@ -166,6 +169,20 @@ marks! {
     LateLock => "transactions: lock written after its commit",
     LocksSplit => "transactions: child created with locks",
     CommitsSplit => "transactions: child created with commit records",
+    StagedCommitted => "staging: committed at the first attempt",
+    StagedReplayCommitted => "staging: committed after a replay under locks",
+    DecidedTooLate => "staging: decision refused, the record had expired",
+    OwnerDiedOpen => "staging: owner died before its decision",
+    OwnerDiedCommitted => "staging: owner died after its decision",
+    SpanStaged => "staging: span locked",
+    IntentReplaced => "staging: intent replaced by a later attempt",
+    IntentCommitted => "staging: intent turned into a version",
+    IntentDiscarded => "staging: intent discarded",
+    ResolvedInPart => "staging: only some intents of a holder resolved",
+    LateIntent => "staging: intent stored after its commit",
+    LockedOut => "staging: request refused because of an open owner",
+    IntentsSplit => "staging: intents resolved on both sides of a split",
+    IntentsInSnapshot => "staging: snapshot with intents installed",
     WatchedAcrossRanges => "watches: transaction over several ranges delivered",
     WatchBrokeInTransaction => "watches: stream broke in the middle of a transaction",
     WatchOverflowed => "watches: events dropped, to be read again",
@@ -208,6 +225,9 @@ impl Coverage {
         self.add(Mark::WaitedTooLong, transactions.timeouts);
         self.add(Mark::LockCleared, transactions.locks_cleared);
         self.add(Mark::ClaimExpired, transactions.claims_expired);
+        self.add(Mark::IntentCommitted, transactions.intents_committed);
+        self.add(Mark::IntentDiscarded, transactions.intents_discarded);
+        self.add(Mark::LockedOut, transactions.locked_out);
         for replica in replicas {
             self.hit_if(
                 RangeKind::initial(replica.range).is_placed() && replica.gc_threshold.0 > 0,
@@ -229,8 +249,19 @@ impl Coverage {
 
     /// Adds what the ranges have logged.
     pub fn add_commands(&mut self, model: &Model) {
+        let (mut decided, mut ended) = (BTreeSet::new(), BTreeSet::new());
         for effects in model.commands.values() {
+            decided.extend(model.decides(effects));
             self.hit(match &effects.body {
+                Body::Stage(staged) if decided.contains(&staged.owner.opened) => Mark::LateIntent,
+                Body::Stage(staged) if !staged.spans.is_empty() => Mark::SpanStaged,
+                Body::Stage(staged) if staged.intents.iter().any(|new| new.replaces.is_some()) => {
+                    Mark::IntentReplaced
+                }
+                Body::ResolveIntents(resolved) if resolved.left != Some(KeySet::default()) => {
+                    Mark::ResolvedInPart
+                }
+                Body::ResolveIntents(resolved) if !ended.insert(resolved.holder) => Mark::IntentsSplit,
                 Body::SessionsUsed(_) => Mark::SessionsUsed,
                 Body::ForgetSessions(_) => Mark::SessionsForgotten,
                 Body::Commit(_, commit) if commit.parts.len() > 1 => Mark::CommittedAcrossMany,

@@ -65,6 +65,8 @@ pub enum Event {
     TickWatches { node: usize },
     /// The holder of a lock makes its next request.
     HoldLock { holder: usize },
+    /// A client that stages its commits makes its next request.
+    Stage { stager: usize },
     /// Something happens to the clients of the etcd keyspace.
     Etcd(etcd::Event),
     /// A request that is only sent once has reached its deadline.
@@ -131,6 +133,7 @@ impl Event {
             | Event::ReadWatch { .. }
             | Event::TickWatches { .. }
             | Event::HoldLock { .. }
+            | Event::Stage { .. }
             | Event::Etcd(_)
             | Event::Lost { .. }
             | Event::Fault(_)

@@ -190,6 +190,9 @@ impl World {
         if let Some(watcher) = self.watchers.behind() {
             return Some(format!("watcher {watcher} has not seen all changes"));
         }
+        if !self.stagers.is_idle() {
+            return Some("a staged commit has not ended".to_owned());
+        }
         let mut ranges = self.monitor.ranges.values().filter(|range| !range.is_merged);
         if !self.holders.is_idle() || ranges.any(|range| !range.state.leases().is_empty()) {
             return Some("a lease has not ended".to_owned());

@@ -60,12 +60,14 @@ pub fn timestamp(response: &Response) -> Option<Timestamp> {
         | Response::Page { timestamp, .. }
         | Response::Begun(timestamp)
         | Response::Claimed { timestamp, .. }
+        | Response::Staged { timestamp, .. }
         | Response::Session(timestamp) => Some(*timestamp),
         Response::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
         Response::Settled(_) => None,
         Response::Changes(_)
         | Response::KeptAlive(_)
+        | Response::Resolved { .. }
         | Response::TxnStep(_)
         | Response::Etcd(_)
         | Response::Done => None,

@@ -23,6 +23,7 @@
 //!   transaction  the transactions of clients; atomicity: rules of commits over several ranges;
 //!              ambush: faults in the middle of them
 //!   watchers   clients that watch keys; holders: clients that take locks with leases
+//!   stagers    clients that stage their commits
 //!   etcd       clients of the etcd keyspace, and its model
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
@@ -63,6 +64,7 @@ pub mod rules;
 mod shell;
 mod snapshot;
 mod splits;
+mod stagers;
 mod tails;
 mod transaction;
 mod watchers;
@@ -150,10 +152,27 @@ const IN_SCENARIOS: &[Mutant] = &[
     Mutant::CancelsFutureWatch,
     Mutant::CatchesUpByLease,
     Mutant::EtcdResponseByLease,
+    Mutant::PollPassesIntents,
+    Mutant::RecordReadUnconfirmed,
+    Mutant::OldAnswerEndsOwner,
+    Mutant::ResolvedBeforeDecision,
+    Mutant::ResolvedWithoutProof,
+    Mutant::DecisionTakesPrefetched,
+    Mutant::ExpiryIgnoresIntents,
+    Mutant::KeepAliveIgnoresIntents,
+    Mutant::ConflictForgotten,
+    Mutant::StageIgnoresReserve,
+    Mutant::DropsBelowIntents,
+    Mutant::FreezesWithIntents,
+    Mutant::LargeCommitBuffered,
 ];
 
 fn is_of_etcd(mutant: Mutant) -> bool {
-    mutant >= Mutant::HeaderBehind
+    mutant >= Mutant::HeaderBehind && !is_of_staging(mutant)
+}
+
+fn is_of_staging(mutant: Mutant) -> bool {
+    mutant >= Mutant::ReadIgnoresIntents
 }
 
 /// Whole nodes on simulated hosts.
@@ -177,7 +196,12 @@ impl Simulation for Nodes {
 
     fn is_hunted_in(mutant: Mutant, seed: u64) -> bool {
         // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
-        // leases, of the barrier, of regions, and of the etcd keyspace.
+        // leases, of the barrier, of regions, of the etcd keyspace, and of staged commits.
+        if is_of_staging(mutant) {
+            return Plan::has_staging(seed)
+                && Plan::splits(seed)
+                && (mutant != Mutant::ClosesOverIntents || Plan::has_watches(seed));
+        }
         if is_of_etcd(mutant) {
             return Plan::has_etcd(seed);
         }
@@ -211,6 +235,9 @@ impl Simulation for Nodes {
         // Its clients would only slow down the hunt for other bugs.
         if Plan::has_etcd(job.seed) && job.mutant.is_none_or(is_of_etcd) {
             plan.add_etcd(job.seed);
+        }
+        if Plan::has_staging(job.seed) && job.mutant.is_none_or(is_of_staging) {
+            plan.add_staging(job.seed);
         }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {

@@ -25,6 +25,10 @@ pub struct Model {
     locks: BTreeMap<Timestamp, Vec<Arc<Lock>>>,
     /// The timestamps of the commits over several ranges, by transaction.
     commits: BTreeMap<Timestamp, Timestamp>,
+    /// What each decision of a staged commit stands for, by its value: when the owner was opened, and its changes.
+    decisions: BTreeMap<Bytes, (Timestamp, Vec<Operation>)>,
+    /// The keys that have ever had an intent.
+    pub staged_keys: BTreeSet<Bytes>,
     /// The executed commands, by timestamp.
     pub commands: BTreeMap<Timestamp, Effects>,
     /// The timestamp of the first split, which moves all keys out of the first range.
@@ -71,7 +75,7 @@ pub fn crosses(write: &Write, boundary: &Bytes) -> bool {
 }
 
 impl Model {
-    /// Returns the changes that a command made. Those of a commit include the other ranges.
+    /// Returns the changes that a command made. Those of a commit include the other ranges, and all that it has staged.
     pub fn changes_of(&self, effects: &Effects) -> Changes {
         self.written_by(effects).into_iter().map(|change| (change.key, change.value)).collect()
     }
@@ -84,7 +88,28 @@ impl Model {
         };
         let locked =
             commit.into_iter().flat_map(|commit| self.locks_of(commit)).flat_map(|lock| &lock.changes);
-        written.changes.iter().chain(locked).cloned().collect()
+        let mut changes: Vec<_> = written.changes.iter().chain(locked).cloned().collect();
+        if let Some((_, staged)) =
+            changes.iter().find_map(|change| self.decisions.get(change.value.as_ref()?))
+        {
+            changes.extend(
+                self.changes(staged, effects.timestamp)
+                    .into_iter()
+                    .map(|(key, value)| Change::new(key, value)),
+            );
+        }
+        changes
+    }
+
+    /// Notes what a client wants to commit by giving its record this value.
+    pub fn declare(&mut self, value: Bytes, opened: Timestamp, staged: Vec<Operation>) {
+        self.decisions.insert(value, (opened, staged));
+    }
+
+    /// Returns when the owner was opened that a command commits, if it is a decision.
+    pub fn decides(&self, effects: &Effects) -> Option<Timestamp> {
+        let values = self.written_by(effects).into_iter().filter_map(|change| change.value);
+        values.filter_map(|value| self.decisions.get(&value)).map(|(opened, _)| *opened).next()
     }
 
     /// Returns the locks of a commit, without those that late duplicates have written.
@@ -117,6 +142,7 @@ impl Model {
             Body::Commit(_, commit) => {
                 self.commits.insert(commit.transaction, effects.timestamp);
             }
+            Body::Stage(staged) => self.staged_keys.extend(staged.intents.iter().map(|new| new.key.clone())),
             Body::Split(_) if self.split_at.is_none() => self.split_at = Some(effects.timestamp),
             Body::Split(split) => {
                 self.boundaries.insert(split.key.clone());

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use keys::{KeyPosition, Timestamp};
 use raft::{Configuration, Entry, LogIndex, LogPosition, NodeId, Payload, RangeId, Term};
 use storage::FIRST_RANGE;
@@ -37,6 +38,8 @@ pub struct Monitor {
     pub ranges: BTreeMap<RangeId, Reference>,
     /// The locks that were written or committed since faults were last aimed at them.
     pub fresh_locks: Vec<Arc<Lock>>,
+    /// The same for intents: the record of their owner, and their first key.
+    pub fresh_intents: Vec<[Bytes; 2]>,
     /// The moves and merges since faults were last aimed at them.
     pub turns: Vec<(RangeId, Turn)>,
     /// The epochs and positions of the members that the directory showed for a range before later reports.
@@ -125,6 +128,12 @@ impl Reference {
                     format!("{effects:?} in {:?}", self.descriptor()),
                 ));
             }
+            Body::Stage(staged) if !staged.intents.iter().all(|new| self.has(&new.key)) => {
+                return Err(broken(
+                    "a range writes only its own keys",
+                    format!("{effects:?} in {:?}", self.descriptor()),
+                ));
+            }
             Body::Written(written) | Body::Commit(written, _) => {
                 self.written_at = now;
                 if !written.changes.iter().all(|change| self.has(&change.key)) {
@@ -157,6 +166,7 @@ impl Monitor {
             etcd: etcd::Model::default(),
             applied_at: BTreeMap::new(),
             fresh_locks: Vec::new(),
+            fresh_intents: Vec::new(),
             turns: Vec::new(),
             shown: BTreeSet::new(),
             gone: BTreeSet::new(),
@@ -247,6 +257,10 @@ impl Monitor {
                 match &effects.body {
                     Body::Etcd(update) => self.etcd.add(now, effects.timestamp, update),
                     Body::Lock(lock) => self.fresh_locks.push(Arc::clone(lock)),
+                    Body::Stage(staged) => {
+                        let first = staged.intents.first().map(|new| new.key.clone());
+                        self.fresh_intents.extend(first.map(|key| [staged.owner.record.clone(), key]));
+                    }
                     Body::Commit(_, commit) => self.fresh_locks.extend(self.model.locks_of(commit).cloned()),
                     _ => {}
                 }

@@ -2,7 +2,7 @@
 
 use raft::{LogIndex, LogPosition, RangeId, RoleKind};
 use storage::engine::{Cursor, Engine, View};
-use storage::key::user_span;
+use storage::key::{all_intents_span, split_intent, user_span};
 use storage::log_store::{LogReader, LogStore};
 use storage::memory::MemoryEngine;
 use store::range::{Applied, state_hash};
@@ -165,6 +165,14 @@ fn check_size(host: usize, engine: &MemoryEngine, status: &ReplicaStatus) -> Res
     cursor.seek(&span.start).map_err(unreadable)?;
     while let Some((key, value)) = cursor.entry() {
         found += (key.len() + value.len()) as u64;
+        cursor.next().map_err(unreadable)?;
+    }
+    let intents = all_intents_span();
+    let mut cursor = view.cursor(&intents);
+    cursor.seek(&intents.start).map_err(unreadable)?;
+    while let Some((key, value)) = cursor.entry() {
+        let own = split_intent(key).ok().filter(|(_, version)| span.contains(version));
+        found += own.map_or(0, |(_, version)| version.len() + value.len()) as u64;
         cursor.next().map_err(unreadable)?;
     }
     if found == counted {

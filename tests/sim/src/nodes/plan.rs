@@ -58,6 +58,8 @@ pub struct Plan {
     pub watches: watch::Settings,
     /// Number of clients that take locks.
     pub holders: usize,
+    /// Number of clients that stage their commits.
+    pub stagers: usize,
     /// The settings of the streams of etcd watches, if the etcd keyspace has clients.
     pub etcd: Option<watch::etcd::Settings>,
     /// Number of keys in use.
@@ -149,6 +151,12 @@ impl Plan {
     #[must_use]
     pub fn has_etcd(seed: u64) -> bool {
         seed % 7 == 3
+    }
+
+    /// Returns whether a seed may [add](Plan::add_staging) clients that stage their commits.
+    #[must_use]
+    pub fn has_staging(seed: u64) -> bool {
+        seed % 5 == 2
     }
 
     /// Draws the plan of `seed`.
@@ -249,6 +257,20 @@ impl Plan {
         // Their requests come on top of those of the other clients.
         Arc::make_mut(&mut self.settings.raft).pending_reads += ETCD_REQUESTS;
         self.settings.waiting += ETCD_REQUESTS;
+    }
+
+    /// Adds clients that stage their commits, if the cluster can serve them.
+    pub fn add_staging(&mut self, seed: u64) {
+        if self.is_overloaded() {
+            return;
+        }
+        self.stagers = Rng::new(seed, 23).range(1, 3) as usize;
+        self.settings.limits.shortest_ttl_millis = (2 * self.election / MILLI) as u32;
+        // Watches then take every commit of several keys for a large one.
+        (self.watches.limits.batch_operations, self.watches.limits.delete_range_keys) = (1, 0);
+        // Their requests come on top of those of the other clients, and only a part of all may wait.
+        Arc::make_mut(&mut self.settings.raft).pending_reads += 8 * self.stagers;
+        self.settings.waiting += 8 * self.stagers;
     }
 
     fn add_regions(&mut self, rng: &mut Rng) {
@@ -369,6 +391,7 @@ impl Plan {
             watchers: 0,
             watches: watch::Settings::default(),
             holders: 0,
+            stagers: 0,
             etcd: None,
             keys: rng.range(2, 8) as usize,
             reads: rng.pick(&[200, 400, 600]),

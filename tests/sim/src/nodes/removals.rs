@@ -2,7 +2,7 @@
 
 use raft::{NodeId, RangeId, ReplicaId, SnapshotMeta};
 use storage::engine::{Cursor, Engine, Span, View};
-use storage::key::{local_span, user_span};
+use storage::key::{all_intents_span, local_span, user_span};
 use storage::log_store::{LogBatch, LogItem, LogReader, LogStore};
 use store::range::{RangeKind, RangeState};
 
@@ -124,6 +124,9 @@ impl World {
     /// Returns something that a member still has of a range that is not its own.
     pub(super) fn left_over(&self, host: usize) -> Option<String> {
         let disk = &self.hosts[host].disk;
+        if has_data(disk, &all_intents_span()) {
+            return Some(format!("h{host} still has intents"));
+        }
         self.monitor.ranges.iter().skip(1).find_map(|(&range, reference)| {
             let is_member = disk.node().is_some_and(|node| reference.members.members.contains_key(&node));
             let keys = user_span(&reference.descriptor().start, &reference.descriptor().end);

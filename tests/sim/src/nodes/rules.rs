@@ -194,6 +194,8 @@ impl Rules {
             | Body::Commit(..)
             | Body::Resolve { .. }
             | Body::ForgetCommits(_)
+            | Body::Stage(_)
+            | Body::ResolveIntents(_)
             | Body::SetClusterVersion { .. } => {}
             _ => return broken("a command is in the right kind of range"),
         }
@@ -295,6 +297,8 @@ impl Rules {
             | Body::Bookmark { .. }
             | Body::Barrier(_)
             | Body::Etcd(_)
+            | Body::Stage(_)
+            | Body::ResolveIntents(_)
             | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)

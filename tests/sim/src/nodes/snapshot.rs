@@ -191,6 +191,7 @@ impl World {
                 // The entries that led to this state are no longer in the log.
                 self.hosts[host].applied.insert(new.range, new.applied.position.index);
                 self.coverage.hit_if(!old.is_initialized, Mark::InitializedBySnapshot);
+                self.coverage.hit_if(new.holders > 0, Mark::IntentsInSnapshot);
                 self.coverage
                     .hit_if(old.is_initialized && old.descriptor != new.descriptor, Mark::SplitBySnapshot);
                 has_ingested = true;

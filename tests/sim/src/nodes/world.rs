@@ -31,6 +31,7 @@ use super::plan::Plan;
 use super::probes::Probes;
 use super::regions::distance;
 use super::splits::Splits;
+use super::stagers::Stagers;
 use super::tails::Tails;
 use super::watchers::Watchers;
 use crate::kit::run::Report;
@@ -55,6 +56,7 @@ pub struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) watchers: Watchers,
     pub(crate) holders: Holders,
+    pub(crate) stagers: Stagers,
     pub(crate) etcd: Etcd,
     /// The client that waits for each token.
     pub(crate) waiting: BTreeMap<u64, usize>,
@@ -115,6 +117,7 @@ impl World {
             clients: Client::all(&plan, &mut rng.client),
             watchers: Watchers::new(&plan),
             holders: Holders::new(&plan),
+            stagers: Stagers::new(&plan),
             etcd: Etcd::default(),
             operator: Operator::new(plan.voters, plan.learners),
             outside: None,
@@ -181,7 +184,10 @@ impl World {
             self.queue.push(at, Event::Wake { client });
         }
         let watchers = (0..self.plan.watchers).map(|watcher| Event::ReadWatch { watcher });
-        for event in watchers.chain((0..self.plan.holders).map(|holder| Event::HoldLock { holder })) {
+        let holders = (0..self.plan.holders).map(|holder| Event::HoldLock { holder });
+        for event in
+            watchers.chain(holders).chain((0..self.plan.stagers).map(|stager| Event::Stage { stager }))
+        {
             self.queue.push(self.plan.election + self.rng.client.below(self.plan.election), event);
         }
         self.schedule_etcd();
@@ -286,6 +292,10 @@ impl World {
             }
             Event::HoldLock { holder } => {
                 self.hold_lock(holder);
+                Ok(())
+            }
+            Event::Stage { stager } => {
+                self.stage(stager);
                 Ok(())
             }
             Event::Etcd(event) => self.dispatch_etcd(event),
