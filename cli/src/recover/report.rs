@@ -125,7 +125,7 @@ pub fn plan(assessment: &Assessment, format: Format) -> Result<(Object, String),
     lines.extend(etcd(assessment).map(|(state, note)| format!("etcd keyspace: {state}, {note}")));
     if !doubtful.is_empty() {
         lines.push(
-            "The locks of doubtful transactions are discarded. `kvctl recover discarded` prints their changes afterwards.".to_owned(),
+            "The locks of doubtful transactions are discarded. `kvctl recover discarded` prints their changes afterwards. Staged commits of SQL are not printed: they count if a surviving record says so.".to_owned(),
         );
     }
     if behind + gone > 0 {

@@ -14,7 +14,7 @@ const BETWEEN: u64 = 200;
 async fn a_bank_keeps_its_total_through_scaling_and_an_upgrade() {
     scene("bank", async |namespace| {
         let cluster = KvCluster::running(namespace, 3, 180).await?;
-        cluster.wait("jsonpath={.status.clusterVersion}=10", 60).await?;
+        cluster.wait("jsonpath={.status.clusterVersion}=13", 60).await?;
         let bank = LoadPod::start_bank(namespace, "bank", &cluster.endpoint()).await?;
         let reached = async |step: &str, voters: u32| -> Ended {
             cluster.wait("condition=Ready", 300).await?;
