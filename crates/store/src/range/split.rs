@@ -53,11 +53,11 @@ impl RangeState {
         self.descriptor.end = key;
         self.divide_transactions(&mut child, batch);
         self.divide_leases(&mut child, batch);
-        self.divide_holders(&mut child, batch);
         self.descriptor.kind = match self.kind() {
             RangeKind::Unsplit | RangeKind::System => RangeKind::System,
             RangeKind::User => RangeKind::User,
         };
+        self.divide_holders(&mut child, batch);
         batch.put(local(self.range, Local::Descriptor), codec::encode_descriptor(&self.descriptor));
         child
     }

@@ -7,7 +7,7 @@ use storage::engine::{Batch, Span};
 use storage::key::{Local, intent_at, intents_span, local, user_span, version};
 
 use super::stored::{HEADER_BYTES, StoredIntent};
-use crate::command::intent::{Holder, ResolvedIntents, Staged};
+use crate::command::intent::{Holder, Holders, ResolvedIntents, Staged};
 use crate::mutant::{Mutant, planted};
 use crate::range::state::codec;
 use crate::range::{AppliedEntries, AppliedIntent, RangeState};
@@ -65,7 +65,10 @@ impl RangeState {
         if !planted(Mutant::ChildForgetsIntents) {
             child.holders = self.holders.within(&child.descriptor.bounds());
         }
-        self.holders = self.holders.within(&self.descriptor.bounds());
+        // A span may begin below the lowest key. The system range would never release that part.
+        let has_keys = self.kind().has_keys();
+        self.holders =
+            if has_keys { self.holders.within(&self.descriptor.bounds()) } else { Holders::default() };
         self.store_holders(batch);
     }
 
