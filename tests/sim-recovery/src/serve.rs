@@ -1,6 +1,7 @@
 //! Starts a recovered cluster, without faults, and uses each of its ranges.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 use keys::{LOWEST_KEY, Timestamp};
@@ -10,7 +11,7 @@ use store::command::request::{
     Consistency, Operation, Query, Read, Request, RequestError, Response, Result as Answer, Token, Write,
     WriteOutcome,
 };
-use store::replica::Now;
+use store::replica::{Now, Settings};
 use store::store::{Alone, Start, Store};
 
 use crate::drill::{Drill, failed};
@@ -24,13 +25,15 @@ const TIMEOUT_HEARTBEATS: u64 = 2_000;
 struct Cluster {
     nodes: BTreeMap<u64, (Disk, NodeStore)>,
     now: Now,
-    heartbeat: std::time::Duration,
+    heartbeat: Duration,
     tokens: u64,
 }
 
 /// Runs the cluster until it has resolved the intents that it began with, and stops it again.
 pub(crate) fn resolve_intents(drill: &mut Drill, rng: &mut Rng) -> Result<(), Violation> {
-    let mut cluster = Cluster::start(drill, rng)?;
+    // Without maintenance nothing is swept, so the tombstones stay for the comparison.
+    let settings = Settings { maintenance_interval: Duration::from_hours(1), ..drill.settings.clone() };
+    let mut cluster = Cluster::start(drill, &settings, rng)?;
     for _ in 0..TIMEOUT_HEARTBEATS {
         if cluster
             .nodes
@@ -48,7 +51,8 @@ pub(crate) fn resolve_intents(drill: &mut Drill, rng: &mut Rng) -> Result<(), Vi
 }
 
 pub(crate) fn serve(mut drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
-    let (mut cluster, plan) = (Cluster::start(&mut drill, rng)?, drill.plan);
+    let settings = drill.settings.clone();
+    let (mut cluster, plan) = (Cluster::start(&mut drill, &settings, rng)?, drill.plan);
     let opening = Timestamp(plan.opening);
     for range in plan.ranges {
         let key = range.start.max(Bytes::from_static(LOWEST_KEY));
@@ -66,8 +70,8 @@ pub(crate) fn serve(mut drill: Drill, rng: &mut Rng) -> Result<(), Violation> {
 
 impl Cluster {
     /// Starts the nodes, which take the disks of the drill.
-    fn start(drill: &mut Drill, rng: &mut Rng) -> Result<Self, Violation> {
-        let (now, settings) = (drill.now, &drill.settings);
+    fn start(drill: &mut Drill, settings: &Settings, rng: &mut Rng) -> Result<Self, Violation> {
+        let now = drill.now;
         let mut cluster =
             Cluster { nodes: BTreeMap::new(), now, heartbeat: settings.raft.heartbeat, tokens: 0 };
         for (mut disk, survey) in drill.disks.drain(..).zip(&drill.surveys) {
