@@ -17,6 +17,7 @@ mod recover;
 mod regions;
 mod restore;
 mod sql_keys;
+mod staging;
 mod tls;
 mod transfer;
 mod txn;

@@ -63,7 +63,25 @@ pub(crate) fn a_request_passes_exactly_if_all_its_keys_are_granted() {
                 ..Default::default()
             })
         };
+        let owner = || Some(LockOwner { record: key(), opened: 1 });
+        let stage =
+            |keys, spans| Request::Stage(StageRequest { owner: owner(), keys, spans, ..Default::default() });
+        let locks_all = may_all(Verb::Read) && may_all(Verb::Write);
         let cases = [
+            (
+                stage(vec![StagedKey { key: end(), ..Default::default() }], vec![]),
+                reads && writes && may(Verb::Read, &other) && may(Verb::Write, &other),
+            ),
+            (stage(vec![], vec![StagedSpan { start: key(), end: end() }]), locks_all),
+            (
+                Request::Resolve(ResolveRequest {
+                    owner: owner(),
+                    start: key(),
+                    end: end(),
+                    ..Default::default()
+                }),
+                locks_all,
+            ),
             (unchanged(None), reads),
             (unchanged(Some(end())), may_all(Verb::Read)),
             (claim(None), writes),
