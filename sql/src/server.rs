@@ -29,11 +29,11 @@ const SPARE_SOCKETS: usize = 256;
 const BACKLOG: u32 = 4096;
 /// How long to wait after `accept` has failed, which it does when there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How often abandoned temporary schemas are dropped, and the file with the password is read.
+/// How often the temporary schemas of dead gateways of 0.2.0 are dropped, and the file with the password is read.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
 /// How often the version of the catalog is read.
 const WATCH_PERIOD: Duration = Duration::from_millis(500);
-/// How long sessions get to finish a commit and to drop their temporary schemas, once they have been told to stop.
+/// How long sessions get to finish a commit and to discard their temporary tables, once they have been told to stop.
 const STOP_TIME: Duration = Duration::from_secs(10);
 
 /// SIGTERM and SIGINT.

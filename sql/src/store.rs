@@ -10,8 +10,8 @@ use futures_util::future::{BoxFuture, join_all};
 use kvcluster::{Client, Consistency, Scan, Test, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
-    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write, conflict,
-    too_large,
+    ChangesPage, Condition, Event, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap,
+    Write, conflict, too_large,
 };
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
@@ -153,6 +153,24 @@ impl Store for ClusterStore {
     fn scan_keys(&self, span: Span, limit: usize) -> BoxFuture<'_, Result<Page>> {
         let scan = Scan::range(span.start.clone(), span.end.clone()).limit(limit as u64).keys_only();
         Box::pin(async move { Ok(self.page(scan, span, false, None).await?.0) })
+    }
+
+    /// The client library always asks for the values.
+    fn changes(&self, span: Span, after: u64, until: u64, _: bool) -> BoxFuture<'_, Result<ChangesPage>> {
+        Box::pin(async move {
+            let page = self.client.changes(span.start, span.end, after, until).await.map_err(sql_error)?;
+            self.catalog_guard.check()?;
+            let event = |event: kvcluster::Event| Event {
+                key: event.key,
+                timestamp: event.version,
+                value: event.value,
+            };
+            Ok(ChangesPage {
+                events: page.events.into_iter().map(event).collect(),
+                closed: page.closed,
+                resume: page.resume,
+            })
+        })
     }
 
     fn send(

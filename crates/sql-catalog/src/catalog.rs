@@ -2,12 +2,17 @@
 
 use std::sync::Arc;
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdMap;
 use sql_types::{Error, Oid, Result};
 
+use crate::footprint::Footprint;
+use crate::layer::Layer;
+use crate::mutant::{Mutant, planted};
+use crate::term::Term;
+use crate::visits::count_visit;
 use crate::{
-    Access, Build, Enum, Index, IndexKind, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath,
-    Sequence, Table, View,
+    Access, Class, Enum, Index, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath, Sequence,
+    Table, View,
 };
 
 /// The id of the schema `pg_catalog`.
@@ -19,72 +24,35 @@ pub const INFORMATION_SCHEMA: Oid = 13_000;
 /// The lowest id of an object that a user creates.
 pub const FIRST_USER_OID: Oid = 16_384;
 
+/// The schemas that exist without being stored, each with its id and its comment.
+pub(crate) const BUILT_IN: [(Oid, &str, Option<&str>); 3] = [
+    (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
+    (PUBLIC, "public", Some("standard public schema")),
+    (INFORMATION_SCHEMA, "information_schema", None),
+];
+
 /// The objects of the database. Clones are cheap, and share what they do not change.
+///
+/// All lookups go through [`Catalog::object`] or through an index, and note what they ask for in the footprint.
 #[derive(Clone, Debug)]
 pub struct Catalog {
     version: u64,
-    objects: OrdMap<Oid, Object>,
-    schemas: OrdMap<String, Oid>,
-    roles: OrdMap<String, Oid>,
-    has_dropped_role: bool,
-    relations: Members<(Kind, Oid)>,
-    enums: Members<Oid>,
-    /// The table of each index, constraint and column.
-    parts: OrdMap<Oid, Oid>,
-    /// The tables that have builds.
-    building: OrdSet<Oid>,
+    pub(crate) stored: Arc<Layer>,
+    /// The temporary objects of one session, if it has any.
+    pub(crate) temporary: Option<Arc<Layer>>,
+    pub(crate) has_dropped_role: bool,
     /// The enums that have been changed since this version, as they are in it.
     committed_enums: OrdMap<Oid, Arc<Enum>>,
-    lock: Option<Arc<Lock>>,
+    pub(crate) lock: Option<Arc<Lock>>,
+    pub(crate) footprint: Option<Arc<Footprint>>,
 }
 
-/// Names, by the id of their schema.
-#[derive(Clone, Debug)]
-struct Members<T>(OrdMap<Oid, OrdMap<String, T>>);
-
-impl<T: Copy + PartialEq> Members<T> {
-    fn get(&self, schema: Oid, name: &str) -> Option<T> {
-        self.0.get(&schema)?.get(name).copied()
-    }
-
-    fn insert(&mut self, schema: Oid, name: &str, member: T) {
-        self.0.entry(schema).or_default().insert(name.to_owned(), member);
-    }
-
-    /// Frees a name, unless another object has taken it over.
-    fn remove(&mut self, schema: Oid, name: &str, member: T) {
-        let Some(names) = self.0.get_mut(&schema) else { return };
-        if names.get(name) == Some(&member) {
-            names.remove(name);
-        }
-        if names.is_empty() {
-            self.0.remove(&schema);
-        }
-    }
-}
-
-/// Returns the names that an object takes among the relations of its schema.
-fn relations_of(object: &Object) -> Vec<(Oid, &str, (Kind, Oid))> {
-    match object {
-        Object::Table(table) => {
-            let named = table.all_indexes().filter(|index| index.kind != IndexKind::RowId);
-            let indexes = named.map(|index| (table.schema, &*index.name, (Kind::Index, index.id)));
-            indexes.chain([(table.schema, &*table.name, (Kind::Table, table.id))]).collect()
-        }
-        Object::View(view) => vec![(view.schema, &view.name, (view.kind(), view.id))],
-        Object::Sequence(sequence) => vec![(sequence.schema, &sequence.name, (Kind::Sequence, sequence.id))],
-        Object::Schema(_) | Object::Enum(_) | Object::Role(_) => Vec::new(),
-    }
-}
-
-/// Returns the oids of a table's indexes, constraints and columns.
-fn parts_of(table: &Table) -> impl Iterator<Item = Oid> {
-    let constraints = table.all_indexes().filter(|index| index.is_constraint());
-    (table.all_indexes().map(|index| index.id))
-        .chain(constraints.map(|index| index.id.saturating_add(1)))
-        .chain(table.checks.iter().map(|check| check.id))
-        .chain(table.foreign_keys.iter().map(|key| key.id))
-        .chain(table.columns.iter().map(|column| column.oid))
+/// Returns the built-in schema with this id, if there is one.
+pub(crate) fn built_in(id: Oid) -> Option<Object> {
+    let (_, name, comment) = BUILT_IN.into_iter().find(|schema| schema.0 == id)?;
+    let (name, comment) = (name.to_owned(), comment.map(str::to_owned));
+    let access = Access::default().public(Privileges::USAGE);
+    Some(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment, access })))
 }
 
 impl Default for Catalog {
@@ -97,35 +65,30 @@ impl Catalog {
     /// Returns the catalog of a new database, at version 0. It has the three built-in schemas.
     #[must_use]
     pub fn new() -> Self {
-        let mut catalog = Self {
-            version: 0,
-            objects: OrdMap::new(),
-            schemas: OrdMap::new(),
-            roles: OrdMap::new(),
-            has_dropped_role: false,
-            relations: Members(OrdMap::new()),
-            enums: Members(OrdMap::new()),
-            parts: OrdMap::new(),
-            building: OrdSet::new(),
-            committed_enums: OrdMap::new(),
-            lock: None,
-        };
-        for (id, name, comment) in [
-            (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
-            (PUBLIC, "public", Some("standard public schema")),
-            (INFORMATION_SCHEMA, "information_schema", None),
-        ] {
-            let (name, comment) = (name.to_owned(), comment.map(str::to_owned));
-            let access = Access::default().public(Privileges::USAGE);
-            catalog.put(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment, access })));
-        }
+        let mut catalog = Self::empty();
+        BUILT_IN.into_iter().for_each(|(id, ..)| catalog.stored.set(id, built_in(id)));
         catalog
     }
 
-    /// Sets the version, in which all objects count as committed.
-    pub fn set_version(&mut self, version: u64) {
-        self.version = version;
-        self.committed_enums.clear();
+    pub(crate) fn empty() -> Self {
+        let (version, stored, temporary, has_dropped_role, committed_enums, lock, footprint) =
+            Default::default();
+        Self { version, stored, temporary, has_dropped_role, committed_enums, lock, footprint }
+    }
+
+    /// Returns its stored objects as the catalog of a version, in which they count as committed. That has no footprint.
+    #[must_use]
+    pub fn committed(&self, version: u64) -> Self {
+        Self { version, temporary: None, committed_enums: OrdMap::new(), footprint: None, ..self.clone() }
+    }
+
+    /// Returns a later catalog with the temporary objects and the footprint of this one, and with its descriptors for the
+    /// `changed` ids.
+    #[must_use]
+    pub fn moved_to(&self, later: &Self, changed: impl IntoIterator<Item = Oid>) -> Self {
+        let Self { version, mut stored, has_dropped_role, lock, .. } = later.clone();
+        changed.into_iter().for_each(|id| stored.set(id, self.stored.object(id).cloned()));
+        Self { version, stored, has_dropped_role, lock, ..self.clone() }
     }
 
     /// Returns the lock of the large commit that is under way.
@@ -142,7 +105,7 @@ impl Catalog {
     /// Returns whether a role has ever been created, even if all have been dropped since.
     #[must_use]
     pub fn has_had_roles(&self) -> bool {
-        self.has_dropped_role || !self.roles.is_empty()
+        self.has_dropped_role || self.ids(Term::Class(Class::Role)).next().is_some()
     }
 
     /// Notes that a role has been dropped.
@@ -163,45 +126,20 @@ impl Catalog {
 
     /// Adds an object, or replaces the one with its id.
     pub fn put(&mut self, object: Object) {
-        self.remove(object.id());
-        for (schema, name, relation) in relations_of(&object) {
-            self.relations.insert(schema, name, relation);
-        }
-        match &object {
-            Object::Schema(schema) => self.schemas.extend([(schema.name.clone(), schema.id)]),
-            Object::Table(table) => {
-                self.parts.extend(parts_of(table).map(|part| (part, table.id)));
-                self.building.extend(table.builds.first().map(|_| table.id));
-            }
-            Object::Enum(ty) => self.enums.insert(ty.schema, &ty.name, ty.id),
-            Object::Role(role) => self.roles.extend([(role.name.clone(), role.id)]),
-            Object::View(_) | Object::Sequence(_) => {}
-        }
-        self.objects.insert(object.id(), object);
+        let is_temporary = self.would_be_temporary(&object);
+        self.set(object.id(), Some(object), is_temporary);
     }
 
     /// Removes the object with this id, if there is one.
     pub fn remove(&mut self, id: Oid) {
-        let Some(object) = self.objects.remove(&id) else { return };
-        for (schema, name, relation) in relations_of(&object) {
-            self.relations.remove(schema, name, relation);
-        }
-        match &object {
-            Object::Schema(schema) if self.schemas.get(&schema.name) == Some(&id) => {
-                self.schemas.remove(&schema.name);
-            }
-            Object::Table(table) => {
-                for part in parts_of(table) {
-                    self.parts.remove(&part);
-                }
-                self.building.remove(&id);
-            }
-            Object::Enum(ty) => self.enums.remove(ty.schema, &ty.name, id),
-            Object::Role(role) if self.roles.get(&role.name) == Some(&id) => {
-                self.roles.remove(&role.name);
-            }
-            Object::Schema(_) | Object::View(_) | Object::Sequence(_) | Object::Role(_) => {}
-        }
+        self.set(id, None, self.is_temporary(id));
+    }
+
+    /// Adds, replaces or removes a temporary object or a stored one.
+    pub fn set(&mut self, id: Oid, object: Option<Object>, is_temporary: bool) {
+        // Of two transactions that change the same object, the second has to start over.
+        self.note(Term::Object(id));
+        if is_temporary { self.set_temporary(id, object) } else { self.stored.set(id, object) }
     }
 
     /// Returns the version, which grows with each schema change.
@@ -210,9 +148,45 @@ impl Catalog {
         self.version
     }
 
-    /// Returns all objects, in the order of their ids.
+    /// Returns the number of stored objects.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.stored.len()
+    }
+
+    /// Returns all objects: the stored ones, and then the temporary ones. This counts as a lookup of everything.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
-        self.objects.values()
+        self.stored_objects().chain(self.temporary_objects())
+    }
+
+    pub(crate) fn note_walk(&self) {
+        if !planted(Mutant::WalkIsNotNoted) {
+            self.note(Term::Everything);
+        }
+    }
+
+    /// Returns the ids of the objects that an index has under a term.
+    pub(crate) fn ids(&self, term: Term) -> impl Iterator<Item = Oid> {
+        if !planted(Mutant::MissIsNotNoted) || self.stored.ids(term).is_some() {
+            self.note(term);
+        }
+        let layers = std::iter::once(&self.stored).chain(&self.temporary);
+        layers.filter_map(move |layer| layer.ids(term)).flat_map(|ids| ids.iter())
+    }
+
+    pub(crate) fn find(&self, term: Term) -> impl Iterator<Item = &Object> {
+        self.ids(term).filter_map(|id| self.object(id))
+    }
+
+    /// Returns the objects of a class.
+    pub fn objects_of(&self, class: Class) -> impl Iterator<Item = &Object> {
+        self.find(Term::Class(class))
+    }
+
+    /// Returns at least the schemas with a name, and the objects in any schema that have it among their
+    /// [names](Object::names).
+    pub fn named(&self, name: &str) -> impl Iterator<Item = &Object> + use<'_> {
+        self.find(Term::anywhere(name))
     }
 
     /// Returns the highest id that a descriptor has taken from the counter, if any has.
@@ -221,7 +195,7 @@ impl Catalog {
         let highest = |object: &Object| match object {
             Object::Table(table) => {
                 let built = table.builds.iter().filter_map(|build| build.storages.clone().next_back());
-                table.storages().chain(built).chain(parts_of(table)).fold(table.id, Oid::max)
+                table.storages().chain(built).chain(table.parts()).fold(table.id, Oid::max)
             }
             Object::Sequence(sequence) => sequence.id.max(sequence.storage),
             Object::Enum(ty) => ty.id.saturating_add(1),
@@ -230,16 +204,22 @@ impl Catalog {
         self.objects().map(highest).max().filter(|id| *id >= FIRST_USER_OID)
     }
 
-    /// Returns all builds, each with its table.
-    pub fn builds(&self) -> impl Iterator<Item = (&Arc<Table>, &Build)> {
-        let tables = self.building.iter().filter_map(|id| self.table(*id).ok());
-        tables.flat_map(|table| table.builds.iter().map(move |build| (table, build)))
-    }
-
     /// Returns the object with this id.
     #[must_use]
     pub fn object(&self, id: Oid) -> Option<&Object> {
-        self.objects.get(&id)
+        self.note(Term::Object(id));
+        self.unnoted(id)
+    }
+
+    pub(crate) fn unnoted(&self, id: Oid) -> Option<&Object> {
+        count_visit();
+        self.stored.object(id).or_else(|| self.temporary.as_ref()?.object(id))
+    }
+
+    /// Returns the object that has this id, or a part with it.
+    #[must_use]
+    pub fn object_with(&self, id: Oid) -> Option<&Object> {
+        self.object(id).or_else(|| self.find(Term::Part(id)).next())
     }
 
     /// Returns the schema with this id, or an internal error.
@@ -293,18 +273,21 @@ impl Catalog {
     /// Returns the role with this name, unless it is built in.
     #[must_use]
     pub fn role_named(&self, name: &str) -> Option<&Arc<Role>> {
-        self.role(*self.roles.get(name)?).ok()
+        self.ids(Term::role(name)).filter_map(|id| self.role(id).ok()).find(|role| role.name == name)
     }
 
     /// Returns the roles that are not built in, in the order of their names.
     pub fn roles(&self) -> impl Iterator<Item = &Arc<Role>> {
-        self.roles.values().filter_map(|id| self.role(*id).ok())
+        let mut roles =
+            Vec::from_iter(self.ids(Term::Class(Class::Role)).filter_map(|id| self.role(id).ok()));
+        roles.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        roles.into_iter()
     }
 
     /// Returns the table that has an index, a constraint or a column with this oid.
     #[must_use]
     pub fn table_of(&self, id: Oid) -> Option<&Arc<Table>> {
-        self.table(*self.parts.get(&id)?).ok()
+        self.table(self.ids(Term::Part(id)).next()?).ok()
     }
 
     /// Returns the index with this id, and its table.
@@ -317,11 +300,10 @@ impl Catalog {
     /// Returns the schema with this name. `pg_temp` is the session's temporary schema.
     #[must_use]
     pub fn schema_named(&self, name: &str, path: &SearchPath) -> Option<&Arc<Schema>> {
-        let id = if name == "pg_temp" { path.temporary? } else { *self.schemas.get(name)? };
-        match self.object(id)? {
-            Object::Schema(schema) => Some(schema),
-            _ => None,
+        if name == "pg_temp" {
+            return self.schema(path.temporary?).ok();
         }
+        self.ids(Term::schema(name)).filter_map(|id| self.schema(id).ok()).find(|schema| schema.name == name)
     }
 
     /// Returns the ids of the schemas in which to look for a name, in their order. There are none if the name has a
@@ -351,18 +333,39 @@ impl Catalog {
 
     /// Returns the tables, views, sequences and indexes of a schema, in the order of their names.
     pub fn relations_in(&self, schema: Oid) -> impl Iterator<Item = (Kind, Oid)> {
-        self.relations.0.get(&schema).into_iter().flat_map(|names| names.values().copied())
+        let members = self.users_of(schema).filter(|object| object.schema() == Some(schema));
+        let mut relations = Vec::from_iter(members.flat_map(Object::relations));
+        relations.sort_unstable_by_key(|(name, _)| *name);
+        relations.into_iter().map(|(_, relation)| relation)
     }
 
     /// Returns the table, view, sequence or index with this name in a schema.
     #[must_use]
     pub fn relation_in(&self, schema: Oid, name: &str) -> Option<(Kind, Oid)> {
-        self.relations.get(schema, name)
+        let mut relations = self.members(schema, name).flat_map(Object::relations);
+        relations.find(|(other, _)| *other == name).map(|(_, relation)| relation)
     }
 
     /// Returns the enum with this name in a schema.
     #[must_use]
     pub fn enum_in(&self, schema: Oid, name: &str) -> Option<&Arc<Enum>> {
-        self.enumeration(self.enums.get(schema, name)?).ok()
+        self.members(schema, name).find_map(|object| match object {
+            Object::Enum(ty) if ty.name == name => Some(ty),
+            _ => None,
+        })
+    }
+
+    /// Returns the tables of a schema that have a constraint with this name.
+    #[must_use]
+    pub fn tables_with_constraint(&self, schema: Oid, name: &str) -> Vec<&Arc<Table>> {
+        let tables = self.members(schema, name).filter_map(|object| match object {
+            Object::Table(table) if table.constraint_names().any(|other| other == name) => Some(table),
+            _ => None,
+        });
+        tables.collect()
+    }
+
+    fn members(&self, schema: Oid, name: &str) -> impl Iterator<Item = &Object> + use<'_> {
+        self.find(Term::member(schema, name)).filter(move |object| object.schema() == Some(schema))
     }
 }

@@ -13,6 +13,8 @@
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
 //! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit |
+//! | `m` | the id of a gateway and the number of a session (8 bytes each) | the [record](crate::session_record) of a session with temporary objects |
+//! | `m` | the same, and the id of a temporary table (4 bytes) | nothing |
 //! | `p` | the id of a job that builds (8 bytes) | its [`Progress`](crate::Progress) |
 //! | `q` | the same | its [`JobStatement`](crate::JobStatement) |
 //! | `r` | | the counter of row ids |
@@ -50,6 +52,8 @@ pub const LOCK: &[u8] = b"\xffsql/c\0\0\0\0";
 pub const LARGE_COMMITS: &[u8] = b"\xffsql/l";
 /// What the keys of all gateways' records begin with.
 pub const GATEWAYS: &[u8] = b"\xffsql/g";
+/// What the keys of the records of all sessions and of their temporary tables begin with.
+pub const SESSIONS: &[u8] = b"\xffsql/m";
 /// What the keys of all jobs that delete begin with. The rest of such a key is the prefix to delete.
 pub const JOBS: &[u8] = b"\xffsql/j";
 /// What the keys of the records of all loads begin with.
@@ -73,6 +77,27 @@ pub fn descriptor(id: Oid) -> Bytes {
 #[must_use]
 pub fn gateway(id: u64) -> Bytes {
     [GATEWAYS, &id.to_be_bytes()].concat().into()
+}
+
+/// Returns the key of a session's record.
+#[must_use]
+pub fn session(gateway: u64, number: u64) -> Bytes {
+    [SESSIONS, &gateway.to_be_bytes(), &number.to_be_bytes()].concat().into()
+}
+
+/// Returns the key that says that a table belongs to the session with this record.
+#[must_use]
+pub fn temporary_table(session: &[u8], table: Oid) -> Bytes {
+    [session, &table.to_be_bytes()].concat().into()
+}
+
+/// Splits a key under [`SESSIONS`] into the id of its gateway, the number of its session, and the id of its table, if any.
+#[must_use]
+pub fn split_session(key: &[u8]) -> Option<(u64, u64, Option<Oid>)> {
+    let (gateway, rest) = key.strip_prefix(SESSIONS)?.split_first_chunk()?;
+    let (number, rest) = rest.split_first_chunk()?;
+    let table = rest.first_chunk().copied().map(Oid::from_be_bytes);
+    Some((u64::from_be_bytes(*gateway), u64::from_be_bytes(*number), table))
 }
 
 /// Returns the key of the job that deletes all keys with this prefix.

@@ -3,24 +3,35 @@
 mod access;
 mod build;
 mod catalog;
+mod dependents;
+mod footprint;
 pub mod keys;
+mod layer;
 mod lock;
 mod mention;
+pub mod mutant;
 mod object;
 mod search;
 pub mod slots;
 mod stored;
 mod table;
+mod temporary;
+mod term;
+mod visits;
 
 pub use access::{
     Access, EVERYBODY, FilePasswords, Privileges, Requirement, Role, SUPERUSER, SUPERUSER_NAME,
 };
 pub use build::{Build, JobStatement, Progress, Shadow, Target};
 pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
+pub use footprint::Answers;
 pub use lock::Lock;
-pub use object::{Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSource};
+pub use object::{Class, Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSource};
 pub use search::{Name, SearchPath};
+pub use stored::session_record;
 pub use table::{
     Action, Check, Column, ColumnDefault, ColumnId, Deferral, ForeignKey, Identity, Index, IndexKind,
     KeyColumn, Materialized, OnCommit, OperatorClass, Table,
 };
+#[cfg(feature = "visits")]
+pub use visits::take_visits;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use sql_types::Oid;
 use sql_types::text::quote_identifier;
 
-use crate::{Catalog, SearchPath};
+use crate::{Catalog, SearchPath, Table};
 
 struct Mention {
     /// Where the name is in the text, with the quotes of a `regclass`.
@@ -51,6 +51,11 @@ impl Catalog {
             self.relation_in(schema, &mention.name).map(|(_, id)| id)
         }
     }
+}
+
+/// Returns the schema and the name of all that the defaults and checks of a table spell.
+pub(crate) fn mentions_in(table: &Table) -> impl Iterator<Item = (String, String)> {
+    table.expressions().flat_map(mentions).map(|mention| (mention.schema, mention.name))
 }
 
 fn mentions(expression: &str) -> Vec<Mention> {

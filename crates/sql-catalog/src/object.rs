@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sql_types::{Label, Oid, Type};
+use sql_types::{Label, Oid, Scalar, Type};
 
-use crate::{Access, ColumnId, Name, Role, Table};
+use crate::{Access, ColumnDefault, ColumnId, IndexKind, Name, Role, Table};
 
 /// An object with a descriptor.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -31,6 +31,104 @@ impl Object {
             Self::Enum(ty) => ty.id,
             Self::Role(role) => role.id,
         }
+    }
+
+    /// Returns which of the variants it is.
+    #[must_use]
+    pub fn class(&self) -> Class {
+        match self {
+            Self::Schema(_) => Class::Schema,
+            Self::Table(_) => Class::Table,
+            Self::View(_) => Class::View,
+            Self::Sequence(_) => Class::Sequence,
+            Self::Enum(_) => Class::Enum,
+            Self::Role(_) => Class::Role,
+        }
+    }
+
+    /// Returns the id of its schema, if it is in one.
+    #[must_use]
+    pub fn schema(&self) -> Option<Oid> {
+        match self {
+            Self::Table(table) => Some(table.schema),
+            Self::View(view) => Some(view.schema),
+            Self::Sequence(sequence) => Some(sequence.schema),
+            Self::Enum(ty) => Some(ty.schema),
+            Self::Schema(_) | Self::Role(_) => None,
+        }
+    }
+
+    /// Returns whether two descriptors are equal, or both missing. That is quick if they share their memory.
+    #[must_use]
+    pub fn are_same(first: Option<&Self>, second: Option<&Self>) -> bool {
+        let address = |object: &Self| match object {
+            Self::Schema(schema) => Arc::as_ptr(schema).addr(),
+            Self::Table(table) => Arc::as_ptr(table).addr(),
+            Self::View(view) => Arc::as_ptr(view).addr(),
+            Self::Sequence(sequence) => Arc::as_ptr(sequence).addr(),
+            Self::Enum(ty) => Arc::as_ptr(ty).addr(),
+            Self::Role(role) => Arc::as_ptr(role).addr(),
+        };
+        first.map(address) == second.map(address) || first == second
+    }
+
+    /// Returns the names that it takes among the relations of its schema, each with what it means.
+    pub(crate) fn relations(&self) -> Vec<(&str, (Kind, Oid))> {
+        match self {
+            Self::Table(table) => {
+                let named = table.all_indexes().filter(|index| index.kind != IndexKind::RowId);
+                let indexes = named.map(|index| (&*index.name, (Kind::Index, index.id)));
+                indexes.chain([(&*table.name, (Kind::Table, table.id))]).collect()
+            }
+            Self::View(view) => vec![(&view.name, (view.kind(), view.id))],
+            Self::Sequence(sequence) => vec![(&sequence.name, (Kind::Sequence, sequence.id))],
+            Self::Schema(_) | Self::Enum(_) | Self::Role(_) => Vec::new(),
+        }
+    }
+
+    /// Returns its name, and those of its indexes and constraints.
+    #[must_use]
+    pub fn names(&self) -> Vec<&str> {
+        match self {
+            Self::Table(table) => {
+                self.relations().into_iter().map(|(name, _)| name).chain(table.constraint_names()).collect()
+            }
+            _ => vec![self.title().1],
+        }
+    }
+
+    /// Returns the enums that its columns have as their types.
+    pub(crate) fn column_enums(&self) -> Vec<Oid> {
+        let enum_of = |ty: Type| if let Scalar::Enum(id) = ty.scalar { Some(id) } else { None };
+        match self {
+            Self::Table(table) => table.columns.iter().filter_map(|column| enum_of(column.ty)).collect(),
+            Self::View(view) => view.columns.iter().filter_map(|column| enum_of(column.ty)).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the ids of the objects and indexes that it depends on, apart from its owner and its grantees, and from
+    /// what its defaults and checks spell.
+    pub(crate) fn used_ids(&self) -> Vec<Oid> {
+        let mut ids = self.column_enums();
+        ids.extend(self.schema());
+        match self {
+            Self::Table(table) => {
+                ids.extend(table.foreign_keys.iter().map(|key| key.parent));
+                ids.extend(table.columns.iter().filter_map(|column| match column.default {
+                    Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => Some(id),
+                    _ => None,
+                }));
+            }
+            Self::View(view) => {
+                ids.extend(view.sources.iter().map(|source| source.id));
+                ids.extend(view.types.iter().map(|(_, id)| id).chain(&view.keys));
+            }
+            Self::Sequence(sequence) => ids.extend(sequence.owner.map(|(table, _)| table)),
+            Self::Role(role) => ids.extend(&role.member_of),
+            Self::Schema(_) | Self::Enum(_) => {}
+        }
+        ids
     }
 
     /// Returns what messages call its kind, and its name.
@@ -71,6 +169,18 @@ impl Object {
             Self::Role(_) => None,
         }
     }
+}
+
+/// The variants of [`Object`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[expect(missing_docs, reason = "see the types")]
+pub enum Class {
+    Schema,
+    Table,
+    View,
+    Sequence,
+    Enum,
+    Role,
 }
 
 /// The kinds of objects that share the names of a schema.

@@ -11,9 +11,18 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sql_types::{Error, Oid, Result};
 
+use crate::catalog::{BUILT_IN, built_in};
 use crate::{Catalog, FIRST_USER_OID, FilePasswords, JobStatement, Lock, Object, Progress, SUPERUSER, keys};
 
 const FORMAT: u8 = 2;
+const SESSION_FORMAT: u8 = 1;
+
+/// Returns the value for [`keys::session`]: a format byte of its own, and the revision of the session's temporary objects
+/// (8 bytes). Only that session reads it.
+#[must_use]
+pub fn session_record(revision: u64) -> Bytes {
+    [&[SESSION_FORMAT], &revision.to_be_bytes()[..]].concat().into()
+}
 
 fn encode(descriptor: &impl Serialize) -> Result<Bytes> {
     let mut value = vec![FORMAT];
@@ -89,15 +98,35 @@ impl Catalog {
             self.set_lock(decode(value).ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
             return Ok(());
         }
-        let id =
-            key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
-        let id = id.ok_or_else(|| Error::corrupt("the key of a descriptor"))?;
+        let id = descriptor_id(key)?;
         match decode::<Option<Object>>(value) {
-            Some(Some(object)) if object.id() == id => self.put(object),
             Some(None) if id == SUPERUSER => self.note_dropped_role(),
-            Some(None) => self.remove(id),
+            Some(object) if object.as_ref().is_none_or(|object| object.id() == id) => {
+                self.stored.set(id, object)
+            }
             _ => return Err(Error::corrupt(format!("the descriptor of object {id}"))),
         }
         Ok(())
     }
+
+    /// Applies the deletion of such a key.
+    pub fn unload(&mut self, key: &[u8]) -> Result<()> {
+        match descriptor_id(key)? {
+            _ if key == keys::LOCK => self.lock = None,
+            SUPERUSER => self.has_dropped_role = false,
+            id => self.stored.set(id, built_in(id)),
+        }
+        Ok(())
+    }
+
+    /// Returns all keys that it may have been loaded from.
+    pub fn keys(&self) -> impl Iterator<Item = Bytes> {
+        let ids = self.stored.objects().map(Object::id).chain(BUILT_IN.map(|(id, ..)| id)).chain([SUPERUSER]);
+        ids.map(keys::descriptor).chain([keys::LOCK.into()])
+    }
+}
+
+fn descriptor_id(key: &[u8]) -> Result<Oid> {
+    let id = key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
+    id.ok_or_else(|| Error::corrupt("the key of a descriptor"))
 }

@@ -89,6 +89,32 @@ impl Table {
         std::iter::once(&self.primary).chain(&self.indexes)
     }
 
+    /// Returns the oids of its indexes, constraints and columns.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = Oid> {
+        let constraints = self.all_indexes().filter(|index| index.is_constraint());
+        (self.all_indexes().map(|index| index.id))
+            .chain(constraints.map(|index| index.id.saturating_add(1)))
+            .chain(self.checks.iter().map(|check| check.id))
+            .chain(self.foreign_keys.iter().map(|key| key.id))
+            .chain(self.columns.iter().map(|column| column.oid))
+    }
+
+    pub(crate) fn constraint_names(&self) -> impl Iterator<Item = &str> {
+        (self.all_indexes().filter(|index| index.is_constraint()).map(|index| &*index.name))
+            .chain(self.checks.iter().map(|check| &*check.name))
+            .chain(self.foreign_keys.iter().map(|key| &*key.name))
+            .chain(self.columns.iter().filter_map(|column| column.not_null_name.as_deref()))
+    }
+
+    /// Returns the texts of its defaults and checks.
+    pub(crate) fn expressions(&self) -> impl Iterator<Item = &str> {
+        let defaults = self.columns.iter().filter_map(|column| match &column.default {
+            Some(ColumnDefault::Expression(text)) => Some(&**text),
+            _ => None,
+        });
+        defaults.chain(self.checks.iter().map(|check| &*check.expression))
+    }
+
     /// Returns the storage ids of its indexes and views.
     pub fn storages(&self) -> impl Iterator<Item = Oid> {
         self.all_indexes().map(|index| index.storage).chain(self.views.iter().map(|view| view.storage))

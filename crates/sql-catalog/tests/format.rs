@@ -113,6 +113,26 @@ fn keys_keep_their_layout() {
 }
 
 #[test]
+fn records_of_sessions_keep_their_format() {
+    let session = keys::session(7, 2);
+    let table = keys::temporary_table(&session, 0x4001);
+    assert_eq!(table, b"\xffsql/m\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x02\0\0\x40\x01"[..]);
+    assert_eq!(keys::split_session(&session), Some((7, 2, None)));
+    assert_eq!(keys::split_session(&table), Some((7, 2, Some(0x4001))));
+    assert_eq!(sql_catalog::session_record(3), b"\x01\0\0\0\0\0\0\0\x03"[..]);
+}
+
+#[test]
+fn deleted_keys_leave_a_new_catalog() {
+    let mut catalog = catalog().unwrap();
+    catalog.load(&keys::descriptor(PUBLIC), &stored("null")).unwrap();
+    catalog.load(&keys::descriptor(10), &stored("null")).unwrap();
+    Vec::from_iter(catalog.keys()).iter().for_each(|key| catalog.unload(key).unwrap());
+    assert!(catalog.objects().eq(Catalog::new().objects()) && !catalog.has_had_roles());
+    assert_eq!(catalog.relations_in(PUBLIC).count(), 0);
+}
+
+#[test]
 fn entries_keep_their_layout_and_lead_to_their_rows() {
     let catalog = catalog().unwrap();
     let table = catalog.table(16385).unwrap();

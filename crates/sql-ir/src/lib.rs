@@ -18,7 +18,7 @@ mod walk;
 
 pub use eval::{Evaluator, Junction};
 pub use expr::{Application, Comparison, Expr, Subquery, SubqueryId, Var};
-pub use operator::{Constraint, FullJoin, Group, Lookup, Materialize, Operator, Scan};
+pub use operator::{Constraint, FullJoin, Group, Lookup, Materialize, Operator, Scan, SystemKey};
 pub use plan::{Plan, Subplan};
 pub use relation::{Aggregate, CteId, JoinKind, Ranking, Relation, SetOperator, SortKey};
 pub use statement::{ConflictAction, OnConflict, Output, RowRules, Statement, Write, WriteKind};

@@ -15,8 +15,8 @@ use crate::{Aggregate, Comparison, CteId, Expr, Ranking, SortKey, SubqueryId, Va
 pub enum Operator {
     /// Reads a table.
     Scan(Box<Scan>),
-    /// Reads a computed table, or only what it has for one `id` and perhaps a little more.
-    System { table: &'static SystemTable, columns: Vec<Var>, id: Option<Expr> },
+    /// Reads a computed table, or only what it has for a `key` and perhaps a little more.
+    System { table: &'static SystemTable, columns: Vec<Var>, key: Option<SystemKey> },
     /// See [`crate::Relation::Values`].
     Values { rows: Vec<Vec<Expr>>, columns: Vec<Var> },
     /// See [`crate::Relation::Functions`].
@@ -124,6 +124,15 @@ pub enum Constraint {
     /// A constraint that only holds where the column before this one equals the expression. It comes second and last,
     /// and may concern the primary key with which an index entry ends.
     Tie(Expr, Box<Constraint>),
+}
+
+/// The values by which the rows of a computed table are found.
+#[derive(Clone, Debug)]
+pub struct SystemKey {
+    /// The position of the column that has one of them.
+    pub column: usize,
+    /// Each gives a value, or an array of values.
+    pub values: Vec<Expr>,
 }
 
 /// Reads its input once, and returns the rows whose `keys` equal the `probes`. Under a join, this is a hash join.

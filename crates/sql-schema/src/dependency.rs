@@ -21,6 +21,16 @@ pub(crate) enum Item {
     Constraint(Oid),
 }
 
+impl Item {
+    /// Returns the object that it is, or is a part of.
+    pub fn owner(self, catalog: &Catalog) -> Option<&Object> {
+        match self {
+            Self::Object(id) | Self::Column(id, _) | Self::Default(id, _) => catalog.object(id),
+            Self::Index(id) | Self::Constraint(id) => catalog.object_with(id),
+        }
+    }
+}
+
 /// All that a drop removes.
 pub(crate) struct Closure {
     pub items: BTreeSet<Item>,
@@ -30,7 +40,12 @@ pub(crate) struct Closure {
 
 impl Closure {
     pub fn of(catalog: &Catalog, targets: &[Item]) -> Self {
-        let users = users(catalog);
+        Self::among(catalog, targets, |_| true)
+    }
+
+    /// Like [`Closure::of`], but it follows only the dependencies of the objects whose ids pass a test.
+    pub fn among(catalog: &Catalog, targets: &[Item], is_followed: impl Fn(Oid) -> bool) -> Self {
+        let mut users = Users::default();
         let mut items: BTreeSet<Item> = targets.iter().copied().collect();
         let (mut implied, mut cascades, mut queue) = (items.clone(), Vec::new(), targets.to_vec());
         while let Some(item) = queue.pop() {
@@ -38,7 +53,8 @@ impl Closure {
                 implied.insert(part);
                 queue.extend(items.insert(part).then_some(part));
             }
-            for &(user, is_owned) in users.get(&item).into_iter().flatten() {
+            for (_, user, is_owned) in users.of(item, catalog).into_iter().filter(|(id, ..)| is_followed(*id))
+            {
                 implied.extend(is_owned.then_some(user));
                 if items.insert(user) {
                     queue.push(user);
@@ -78,10 +94,10 @@ impl Closure {
                 }
             }
         }
-        let mut parents = BTreeSet::new();
+        let mut parents = BTreeMap::<Oid, BTreeSet<Oid>>::new();
         for id in touched {
             let table = draft.table(id)?.clone();
-            parents.extend(table.foreign_keys.iter().map(|key| (key.parent, id)));
+            table.foreign_keys.iter().for_each(|key| _ = parents.entry(key.parent).or_default().insert(id));
             if !self.items.contains(&Item::Object(id)) {
                 let dropped =
                     table.indexes.iter().filter(|index| self.items.contains(&Item::Index(index.id)));
@@ -96,12 +112,12 @@ impl Closure {
                 draft.remove(*id);
             }
         }
-        for (parent, child) in parents {
-            let refers = draft
-                .table(child)
-                .is_ok_and(|child| child.foreign_keys.iter().any(|key| key.parent == parent));
-            if !refers && draft.object(parent).is_some() {
-                draft.edit_table(parent, |parent| parent.referenced_by.retain(|id| *id != child))?;
+        for (parent, mut children) in parents {
+            let refers = |child: &Table| child.foreign_keys.iter().any(|key| key.parent == parent);
+            children.retain(|child| !draft.table(*child).is_ok_and(|child| refers(child)));
+            if !children.is_empty() && draft.object(parent).is_some() {
+                draft
+                    .edit_table(parent, |parent| parent.referenced_by.retain(|id| !children.contains(id)))?;
             }
         }
         Ok(())
@@ -143,58 +159,83 @@ fn parts(catalog: &Catalog, item: Item) -> Vec<Item> {
         .collect()
 }
 
-/// Returns what uses each item, and whether the item owns that, so that it goes without `CASCADE`.
-fn users(catalog: &Catalog) -> BTreeMap<Item, Vec<(Item, bool)>> {
-    let mut users = BTreeMap::<Item, Vec<(Item, bool)>>::new();
-    let mut add =
-        |user: Item, used: Item, is_owned: bool| users.entry(used).or_default().push((user, is_owned));
+/// What uses each item. It is filled from the catalog's indexes as far as a drop reaches.
+#[derive(Default)]
+struct Users {
+    /// Each user with the id of its object, and with whether the item owns it, so that it goes without `CASCADE`.
+    by_item: BTreeMap<Item, Vec<(Oid, Item, bool)>>,
+    /// The objects all of whose users are known.
+    complete: BTreeSet<Oid>,
+    /// The objects whose uses have been added.
+    added: BTreeSet<Oid>,
+}
+
+impl Users {
+    /// Returns the users of an item. Ask only once for each.
+    fn of(&mut self, item: Item, catalog: &Catalog) -> Vec<(Oid, Item, bool)> {
+        if !matches!(item, Item::Default(..) | Item::Constraint(_))
+            && let Some(owner) = item.owner(catalog).filter(|owner| self.complete.insert(owner.id()))
+        {
+            for object in
+                catalog.dependents(owner).into_iter().filter(|object| self.added.insert(object.id()))
+            {
+                uses(object, catalog, |user, used, is_owned| {
+                    self.by_item.entry(used).or_default().push((object.id(), user, is_owned));
+                });
+            }
+        }
+        let mut users = self.by_item.remove(&item).unwrap_or_default();
+        users.sort_by_key(|(id, ..)| *id);
+        users
+    }
+}
+
+/// Passes each item of an object to `add`, with an item that it uses, and with whether that owns it.
+fn uses(object: &Object, catalog: &Catalog, mut add: impl FnMut(Item, Item, bool)) {
     let named = |id: Oid| if catalog.object(id).is_some() { Item::Object(id) } else { Item::Index(id) };
     let enum_of = |ty: Type| if let Scalar::Enum(id) = ty.scalar { Some(id) } else { None };
-    for object in catalog.objects() {
-        let this = Item::Object(object.id());
-        match object {
-            Object::Schema(_) | Object::Role(_) => {}
-            Object::Enum(ty) => add(this, Item::Object(ty.schema), false),
-            Object::Sequence(sequence) => {
-                add(this, Item::Object(sequence.schema), false);
-                sequence
-                    .owner
-                    .into_iter()
-                    .for_each(|(table, column)| add(this, Item::Column(table, column), true));
+    let this = Item::Object(object.id());
+    match object {
+        Object::Schema(_) | Object::Role(_) => {}
+        Object::Enum(ty) => add(this, Item::Object(ty.schema), false),
+        Object::Sequence(sequence) => {
+            add(this, Item::Object(sequence.schema), false);
+            sequence
+                .owner
+                .into_iter()
+                .for_each(|(table, column)| add(this, Item::Column(table, column), true));
+        }
+        Object::View(view) => {
+            let types = view.columns.iter().filter_map(|column| enum_of(column.ty));
+            let types = types.chain(view.types.iter().map(|(_, id)| *id));
+            types.chain([view.schema]).for_each(|id| add(this, Item::Object(id), false));
+            view.keys.iter().for_each(|id| add(this, Item::Index(*id), false));
+            for source in &view.sources {
+                add(this, named(source.id), false);
+                source.used.iter().for_each(|column| add(this, Item::Column(source.id, *column), false));
             }
-            Object::View(view) => {
-                let types = view.columns.iter().filter_map(|column| enum_of(column.ty));
-                let types = types.chain(view.types.iter().map(|(_, id)| *id));
-                types.chain([view.schema]).for_each(|id| add(this, Item::Object(id), false));
-                view.keys.iter().for_each(|id| add(this, Item::Index(*id), false));
-                for source in &view.sources {
-                    add(this, named(source.id), false);
-                    source.used.iter().for_each(|column| add(this, Item::Column(source.id, *column), false));
+        }
+        Object::Table(table) => {
+            add(this, Item::Object(table.schema), false);
+            for column in &table.columns {
+                if let Some(id) = enum_of(column.ty) {
+                    add(Item::Column(table.id, column.id), Item::Object(id), false);
                 }
+                let used = match &column.default {
+                    Some(ColumnDefault::Expression(text)) => catalog.mentioned(text),
+                    Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => vec![*id],
+                    None => Vec::new(),
+                };
+                used.into_iter().for_each(|id| add(Item::Default(table.id, column.id), named(id), false));
             }
-            Object::Table(table) => {
-                add(this, Item::Object(table.schema), false);
-                for column in &table.columns {
-                    if let Some(id) = enum_of(column.ty) {
-                        add(Item::Column(table.id, column.id), Item::Object(id), false);
-                    }
-                    let used = match &column.default {
-                        Some(ColumnDefault::Expression(text)) => catalog.mentioned(text),
-                        Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => vec![*id],
-                        None => Vec::new(),
-                    };
-                    used.into_iter().for_each(|id| add(Item::Default(table.id, column.id), named(id), false));
-                }
-                for check in &table.checks {
-                    let used = catalog.mentioned(&check.expression);
-                    used.into_iter().for_each(|id| add(Item::Constraint(check.id), named(id), false));
-                }
-                for key in &table.foreign_keys {
-                    add(Item::Constraint(key.id), Item::Object(key.parent), false);
-                    add(Item::Constraint(key.id), Item::Index(key.parent_index), false);
-                }
+            for check in &table.checks {
+                let used = catalog.mentioned(&check.expression);
+                used.into_iter().for_each(|id| add(Item::Constraint(check.id), named(id), false));
+            }
+            for key in &table.foreign_keys {
+                add(Item::Constraint(key.id), Item::Object(key.parent), false);
+                add(Item::Constraint(key.id), Item::Index(key.parent_index), false);
             }
         }
     }
-    users
 }

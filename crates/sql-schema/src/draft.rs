@@ -50,6 +50,11 @@ impl Draft {
         self.catalog.put(object);
     }
 
+    /// Returns the ids of the objects that it has changed since the last flush.
+    pub fn changed(&self) -> impl Iterator<Item = Oid> {
+        self.changed.iter().copied()
+    }
+
     pub fn remove(&mut self, id: Oid) {
         self.changed.insert(id);
         self.catalog.remove(id);
@@ -115,11 +120,14 @@ impl Draft {
 
     /// Hands the edits to the transaction, and drops the builds that they have spoiled.
     pub fn flush(&mut self, transaction: &mut Transaction) -> Result<()> {
-        for (old, build) in transaction.catalog().builds() {
-            if self.table(old.id).is_ok_and(|new| is_spoiled(build, old, new)) {
-                self.cancel_builds(old.id, |other| other.id() == build.id())?;
+        for old in self.changed.clone().into_iter().filter_map(|id| transaction.catalog().table(id).ok()) {
+            for build in &old.builds {
+                if self.table(old.id).is_ok_and(|new| is_spoiled(build, old, new)) {
+                    self.cancel_builds(old.id, |other| other.id() == build.id())?;
+                }
             }
         }
+        self.check_persistence()?;
         let (before, frees_space) = (transaction.growth(), self.frees_space(transaction.catalog()));
         for id in take(&mut self.changed) {
             match (self.catalog.object(id), transaction.catalog().object(id)) {
@@ -132,6 +140,18 @@ impl Draft {
         self.garbage.drain(..).try_for_each(|prefix| transaction.delete_later(prefix))?;
         if frees_space {
             transaction.excuse_since(before);
+        }
+        Ok(())
+    }
+
+    /// Refuses a stored object that depends on a temporary one, which other sessions would not find.
+    fn check_persistence(&self) -> Result<()> {
+        let stored = self.changed().filter(|id| self.temporary_schema().is_some() && !self.is_temporary(*id));
+        let mut needed = stored.filter_map(|id| self.object(id)).flat_map(|object| self.needs(object));
+        if needed.any(|object| self.is_temporary(object.id())) {
+            return Err(Error::unsupported(
+                "a temporary object in a default or a check of a permanent table",
+            ));
         }
         Ok(())
     }

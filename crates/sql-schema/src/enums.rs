@@ -47,8 +47,8 @@ pub(crate) fn alter_enum(change: &mut SchemaChange<'_>, statement: &AlterEnumStm
         return change.skip_or_fail(statement.skip_if_new_val_exists, error);
     }
     if let Some(at) = renamed {
-        let in_view = |it: &Object| matches!(it, Object::View(view) if may_spell(change.draft(), view, id, &statement.old_val));
-        refuse(&[(change.draft().objects().any(in_view), "renaming an enum label that a view may use")])?;
+        let is_spelled = !views_spelling(change.draft(), id, &statement.old_val).is_empty();
+        refuse(&[(is_spelled, "renaming an enum label that a view may use")])?;
         let before = Catalog::clone(change.draft());
         change
             .draft_mut()
@@ -106,6 +106,13 @@ fn between(lower: Option<f64>, higher: Option<f64>) -> Result<f64> {
         bail!(PROGRAM_LIMIT_EXCEEDED, "too many enum labels were inserted at this place");
     }
     Ok(middle)
+}
+
+/// Returns the views whose text may have a label of an enum.
+pub(crate) fn views_spelling(catalog: &Catalog, ty: Oid, label: &str) -> Vec<Oid> {
+    let users = catalog.users_of(ty).flat_map(|user| catalog.users_of(user.id()).chain([user]));
+    let spells = |it: &&Object| matches!(it, Object::View(view) if may_spell(catalog, view, ty, label));
+    users.filter(spells).map(Object::id).collect()
 }
 
 /// Returns whether the text of a view may have a label of an enum, alone or in an array.

@@ -63,12 +63,23 @@ pub(crate) fn bind_default(column: &Column, scope: &Scope<'_>) -> Result<Option<
 
 /// Brings the names in defaults and checks up to date, after something in the catalog `before` has been renamed.
 pub(crate) fn reprint(change: &mut SchemaChange<'_>, before: &Catalog) -> Result<()> {
+    let changed = change.draft().changed().filter_map(|id| before.object(id));
+    let affected = changed.flat_map(|object| before.mentioning(object).into_iter().chain([object]));
+    let ids = affected.map(Object::id).collect();
+    reprint_tables(change, before, ids)
+}
+
+/// Like [`reprint`], for the tables among some objects.
+pub(crate) fn reprint_tables(
+    change: &mut SchemaChange<'_>,
+    before: &Catalog,
+    ids: BTreeSet<Oid>,
+) -> Result<()> {
     let scope = change.scope_of(before);
     let is_stale =
         |text: &str| before.mentioned(text).into_iter().any(|id| is_renamed(id, before, change.draft()));
     let mut reprinted = Vec::new();
-    for object in before.objects() {
-        let Object::Table(old) = object else { continue };
+    for old in ids.into_iter().filter_map(|id| before.table(id).ok()) {
         let mut new = change.table(old.id)?;
         for (at, column) in old.columns.iter().enumerate() {
             if matches!(&column.default, Some(ColumnDefault::Expression(text)) if is_stale(text))

@@ -14,8 +14,8 @@ use std::sync::Arc;
 use pg_query::protobuf::Node;
 use sql_catalog::{Build, JobStatement, Progress, Table, Target, keys};
 use sql_exec::Runtime;
-use sql_txn::{Database, Hold, Mark, Page, Span, Transaction, conflict, unknown};
-use sql_types::{Budget, Error, Notice, Oid, Result, SqlState, error};
+use sql_txn::{Hold, Mark, Page, Span, Transaction, conflict, unknown};
+use sql_types::{Error, Notice, Oid, Result, SqlState, error};
 
 use crate::build::Online;
 use crate::change::SchemaChange;
@@ -25,7 +25,7 @@ use crate::rows::Scan;
 use crate::scope::Scope;
 use crate::statement::execute;
 use crate::syntax::malformed;
-use crate::{Request, build};
+use crate::{Request, adapt_temporaries, build};
 
 /// The most rows of a step. After a conflict it takes fewer.
 const MAX_ROWS: usize = 2000;
@@ -82,8 +82,7 @@ impl Job {
         notices: &mut Vec<Notice>,
     ) -> Result<Option<String>> {
         let node = sql_bind::parse(&self.statement.text)?.pop().ok_or_else(malformed)?.node;
-        let database = runtime.transaction.database().clone();
-        *runtime.transaction = database.begin(runtime.budget);
+        *runtime.transaction = runtime.transaction.successor();
         loop {
             notices.clear();
             match self.round(&node, runtime, notices).await {
@@ -106,21 +105,22 @@ impl Job {
                 Err(error) if self.rows > 1 && is_too_large(&error) => self.rows = self.rows.div_ceil(4),
                 Err(error) => return Err(error),
             }
-            *runtime.transaction = database.begin(runtime.budget);
+            *runtime.transaction = runtime.transaction.successor();
         }
     }
 
     /// Makes sure that the statement never commits, and returns the error. If it is too late, this returns the tag.
-    pub async fn fail(&mut self, error: Error, database: &Database, budget: &Budget) -> Result<String> {
+    /// It gets its transactions from `begin`.
+    pub async fn fail(&mut self, error: Error, begin: &(dyn Fn() -> Transaction + Sync)) -> Result<String> {
         if !self.is_open {
             return Err(error);
         }
         for _ in 0..TRIES {
-            match self.record_failure(&error, &mut database.begin(budget)).await {
+            match self.record_failure(&error, &mut begin()).await {
                 Ok(Some(Progress::Done(tag))) => return Ok(tag),
                 Ok(Some(_)) => {
                     // Otherwise the gateways drop them later.
-                    let _ = drop_builds(self.id, database, budget).await;
+                    let _ = drop_builds(self.id, begin).await;
                     return Err(error);
                 }
                 Err(error)
@@ -163,6 +163,7 @@ impl Job {
         let mut other = planted(Mutant::BuildIgnoresProgress)
             .then(|| runtime.transaction.database().begin(runtime.budget));
         runtime.transaction.confirm().await?;
+        adapt_temporaries(runtime)?;
         let Some(progress) = read_progress(self.id, other.as_mut().unwrap_or(runtime.transaction)).await?
         else {
             // The record of a job is deleted some time after its end.
@@ -184,7 +185,7 @@ impl Job {
             sequences: runtime.sequences,
         };
         let (mut failure, mut filled, mark) = (None, None, runtime.transaction.mark());
-        match (progress, catalog.builds().find(|(_, build)| build.job == self.id)) {
+        match (progress, catalog.builds_of(self.id).next()) {
             (Progress::Done(tag), _) => return Ok(Round::Done(tag)),
             (Progress::Failed(message), _) => {
                 return Err(error!(
@@ -340,16 +341,16 @@ async fn read_progress(job: u64, transaction: &mut Transaction) -> Result<Option
 
 fn without_builds(job: u64, transaction: &Transaction) -> Result<Draft> {
     let mut draft = Draft::new(transaction.catalog());
-    for (table, _) in transaction.catalog().builds().filter(|(_, build)| build.job == job) {
+    for (table, _) in transaction.catalog().builds_of(job) {
         draft.cancel_builds(table.id, |build| build.job == job)?;
     }
     Ok(draft)
 }
 
 /// Drops the builds of a job, if that has ended. It does not wait for a large commit.
-pub async fn drop_builds(job: u64, database: &Database, budget: &Budget) -> Result<()> {
+pub async fn drop_builds(job: u64, begin: &(dyn Fn() -> Transaction + Sync)) -> Result<()> {
     for _ in 0..TRIES {
-        match try_drop(job, &mut database.begin(budget)).await {
+        match try_drop(job, &mut begin()).await {
             Err(error) if error.state.is_conflict() => {}
             result => return result,
         }
@@ -358,6 +359,10 @@ pub async fn drop_builds(job: u64, database: &Database, budget: &Budget) -> Resu
 }
 
 async fn try_drop(job: u64, transaction: &mut Transaction) -> Result<()> {
+    // Adapting them takes a session, whose next statement then drops the builds too.
+    if transaction.outdated_temporaries().is_some() {
+        return Ok(());
+    }
     if let None | Some(Progress::Done(_) | Progress::Failed(_)) = read_progress(job, transaction).await? {
         without_builds(job, transaction)?.flush(transaction)?;
     }

@@ -4,6 +4,7 @@
 //! are filled and constraints validated with the transaction's own reads and writes, so they must fit into its
 //! memory. A statement that is alone in its transaction leaves that work to a [`Job`] if its table is large.
 
+mod adapt;
 mod alter;
 mod build;
 mod change;
@@ -43,6 +44,7 @@ mod view;
 use pg_query::protobuf::Node;
 use sql_types::{Oid, Type, Value};
 
+pub use adapt::adapt_temporaries;
 pub use check::check_tables;
 pub use job::{Job, drop_builds};
 pub use load::adopt_load;

@@ -10,6 +10,8 @@ mutants::mutants! {
     GroupsAreBuiltFromPresent,
     /// A build is published although a writer has reported a violation.
     BuildIgnoresViolation,
+    /// Temporary objects stay as they are when another session drops or alters what they depend on.
+    TemporaryIgnoresDrop,
 }
 
 mutants::planting!();

@@ -1,6 +1,6 @@
 //! The names of constraints, and those that are made up for objects without one.
 
-use sql_catalog::{Catalog, ColumnId, Kind, Table};
+use sql_catalog::{Catalog, ColumnId, Table};
 use sql_types::{Error, Oid, Result, bail, error};
 
 /// The length of the longest name, in bytes.
@@ -44,10 +44,7 @@ pub(crate) fn check_no_rule(table: &Table, name: &str) -> Result<()> {
 
 /// Returns whether any table of a schema has a constraint with this name.
 pub(crate) fn has_rule(catalog: &Catalog, schema: Oid, name: &str) -> bool {
-    let tables = catalog.relations_in(schema).filter(|(kind, _)| *kind == Kind::Table);
-    tables
-        .filter_map(|(_, id)| catalog.table(id).ok())
-        .any(|table| rules(table).any(|(other, _)| other == name))
+    !catalog.tables_with_constraint(schema, name).is_empty()
 }
 
 /// Returns the name for a new constraint without an index: the given one, or one that its schema does not have yet.

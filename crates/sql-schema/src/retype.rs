@@ -77,7 +77,7 @@ fn bind_using(
 }
 
 fn check_no_view(change: &SchemaChange<'_>, table: Oid, column: &Column) -> Result<()> {
-    for object in change.draft().objects() {
+    for object in change.draft().users_of(table) {
         if let Object::View(view) = object
             && view.sources.iter().any(|source| source.id == table && source.used.contains(&column.id))
         {

@@ -211,7 +211,7 @@ fn drop_role(change: &mut SchemaChange<'_>, id: Oid) -> Result<()> {
     let role = change.draft().role(stored(id)?)?;
     let names_role =
         |object: &&Object| object.access().is_some_and(|of| of.owner == id || of.grants.contains_key(&id));
-    let used = change.draft().objects().find(names_role).map(Object::title);
+    let used = change.draft().users_of(id).find(names_role).map(Object::title);
     if let Some((kind, name)) =
         used.or(role.creates_schemas.then(|| ("database", change.session().database())))
     {
@@ -221,9 +221,8 @@ fn drop_role(change: &mut SchemaChange<'_>, id: Oid) -> Result<()> {
         )
         .with_detail(format!("It owns, or has privileges on, {kind} {name}.")));
     }
-    for member in
-        Vec::from_iter(change.draft().roles().filter(|role| role.member_of.contains(&id)).map(|role| role.id))
-    {
+    // Only its members are left among its users.
+    for member in Vec::from_iter(change.draft().users_of(id).map(Object::id)) {
         set_membership(change, member, id, false)?;
     }
     change.draft_mut().remove(id);

@@ -99,8 +99,7 @@ pub(crate) fn is_identity(catalog: &Catalog, sequence: &Sequence) -> bool {
 
 /// Returns the sequences that the columns of a table own.
 pub(crate) fn owned_by(catalog: &Catalog, table: Oid) -> Vec<Oid> {
-    let owned = |object: &&Object| matches!(object, Object::Sequence(it) if it.owner.is_some_and(|(id, _)| id == table));
-    catalog.objects().filter(owned).map(Object::id).collect()
+    catalog.sequences_of(table).map(|sequence| sequence.id).collect()
 }
 
 pub(crate) async fn create_sequence(change: &mut SchemaChange<'_>, statement: &CreateSeqStmt) -> Result<()> {

@@ -1,6 +1,6 @@
 //! What happens to temporary objects at the end of a transaction or of a session.
 
-use sql_catalog::{OnCommit, keys};
+use sql_catalog::{Object, OnCommit, keys};
 use sql_txn::{Mark, Span, Transaction};
 use sql_types::{Oid, Result};
 
@@ -13,7 +13,8 @@ pub fn drop_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Resu
     drop_with_dependents(&[Item::Object(schema)], transaction)
 }
 
-/// Drops some of what is in a temporary schema, and the schema with the last of it. One commit may be too small for all.
+/// Drops some of what is in a temporary schema that version 0.2.0 has stored, and the schema with the last of it. One
+/// commit may be too small for all.
 pub fn shrink_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Result<()> {
     let catalog = transaction.catalog();
     let objects = catalog.relations_in(schema).map(|(_, id)| id).filter(|id| catalog.object(*id).is_some());
@@ -26,15 +27,22 @@ pub fn shrink_temporary_schema(schema: Oid, transaction: &mut Transaction) -> Re
     drop_with_dependents(&targets, transaction)
 }
 
-/// Drops or empties the tables of a temporary schema as their `ON COMMIT` says. Call it right before each commit.
-pub async fn before_commit(schema: Oid, transaction: &mut Transaction) -> Result<()> {
+/// Drops or empties the temporary tables as their `ON COMMIT` says. Call it right before each commit of a session.
+pub async fn before_commit(transaction: &mut Transaction) -> Result<()> {
     let (catalog, mut dropped) = (transaction.catalog().clone(), Vec::new());
-    let tables: Vec<_> = catalog.relations_in(schema).filter_map(|(_, id)| catalog.table(id).ok()).collect();
+    let tables = Vec::from_iter(catalog.temporary_objects().filter_map(|object| match object {
+        Object::Table(table) => Some(table),
+        _ => None,
+    }));
+    // No job of the session is running, so a build is left from one that has failed, and that no gateway can drop.
+    let mut draft = Draft::new(&catalog);
+    tables.iter().try_for_each(|table| draft.cancel_builds(table.id, |_| true))?;
+    draft.flush(transaction)?;
     for table in tables {
         match table.on_commit {
             OnCommit::PreserveRows => {}
             OnCommit::Drop => dropped.push(Item::Object(table.id)),
-            // Unlike `TRUNCATE`, this leaves the catalog alone, and so disturbs no other session.
+            // Unlike `TRUNCATE`, this takes no new ids.
             OnCommit::DeleteRows => {
                 delete_all(Span::prefix(keys::table_prefix(table.id)), transaction).await?
             }

@@ -78,12 +78,16 @@ impl Cache {
         }
     }
 
-    /// Adds a plan, and drops those of the same text for other versions of the catalog.
+    /// Adds a plan, in place of the one for the same text, types and search path.
     pub fn add_plan(&self, text: &str, types: &[Type], planned: &Arc<Planned>) {
         let mut plans = vec![(types.to_vec(), planned.clone())];
         if let Some(Entry::Plans(known)) = self.get(text) {
-            let is_current = |other: &Planned| other.version() == planned.version();
-            plans.extend(known.iter().filter(|(_, other)| is_current(other)).take(VARIANTS - 1).cloned());
+            let is_other =
+                |asked: &[Type], other: &Planned| asked != types || other.search_path != planned.search_path;
+            plans.extend(known.iter().filter(|(asked, other)| is_other(asked, other)).cloned());
+            // A plan with a temporary schema serves only one session, so it gives way first.
+            plans[1..].sort_by_key(|(_, other)| other.search_path.temporary.is_some());
+            plans.truncate(VARIANTS);
         }
         self.put(text, Entry::Plans(plans.into()));
     }

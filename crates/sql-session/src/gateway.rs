@@ -1,11 +1,11 @@
 //! What the sessions of one gateway share.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
-use sql_catalog::{Object, Schema};
+use sql_catalog::{Class, Object};
 use sql_txn::Database;
 use sql_types::{Budget, Result};
 
@@ -24,15 +24,13 @@ pub struct Gateway {
     next_session: AtomicU64,
     /// The open sessions, by the names of their temporary schemas.
     sessions: Mutex<BTreeMap<String, Arc<Identity>>>,
-    /// The names of temporary schemas whose sessions have ended without dropping them.
-    abandoned: Mutex<BTreeSet<String>>,
 }
 
 impl Gateway {
     /// Returns a gateway that caches up to `cache_bytes` of plans. `connections` is what `max_connections` shows.
     #[must_use]
     pub fn new(database: Database, budget: Budget, cache_bytes: usize, connections: usize) -> Arc<Self> {
-        let (next_session, sessions, abandoned) = Default::default();
+        let (next_session, sessions) = Default::default();
         Arc::new(Self {
             database,
             idle_cursors: budget.for_idle_cursors(),
@@ -41,22 +39,7 @@ impl Gateway {
             connections,
             next_session,
             sessions,
-            abandoned,
         })
-    }
-
-    /// Drops the temporary schemas of sessions that could not do so, and those of dead gateways. Call it now and then.
-    pub async fn sweep(&self) -> Result<()> {
-        let (names, dead) = (lock(&self.abandoned).clone(), self.database.dead_gateways());
-        if names.is_empty() && dead.is_empty() {
-            return Ok(());
-        }
-        let is_over = |schema: &Schema| {
-            schema.gateway.is_some_and(|id| dead.contains(&id) || names.contains(&schema.name))
-        };
-        self.drop_schemas(is_over).await?;
-        lock(&self.abandoned).retain(|name| !names.contains(name));
-        Ok(())
     }
 
     /// Adds a session, and returns the name of its temporary schema.
@@ -75,17 +58,19 @@ impl Gateway {
         lock(&self.sessions).values().cloned().collect()
     }
 
-    /// Leaves a temporary schema to [`Gateway::sweep`].
-    pub(crate) fn abandon(&self, name: String) {
-        lock(&self.abandoned).insert(name);
-    }
-
-    /// Drops the temporary schemas that pass a test, in as many transactions as that takes.
-    pub(crate) async fn drop_schemas(&self, is_over: impl Fn(&Schema) -> bool) -> Result<()> {
+    /// Drops the temporary schemas that dead gateways of version 0.2.0 have left in the catalog, in as many transactions
+    /// as that takes. Call it now and then.
+    pub async fn sweep(&self) -> Result<()> {
+        let dead = self.database.dead_gateways();
+        if dead.is_empty() {
+            return Ok(());
+        }
         let mut transaction = self.database.begin(&self.budget);
         loop {
-            let found = transaction.catalog().objects().find_map(|object| match object {
-                Object::Schema(schema) if is_over(schema) => Some(schema.id),
+            let found = transaction.catalog().objects_of(Class::Schema).find_map(|object| match object {
+                Object::Schema(schema) if schema.gateway.is_some_and(|id| dead.contains(&id)) => {
+                    Some(schema.id)
+                }
                 _ => None,
             });
             if let Some(schema) = found {

@@ -52,7 +52,10 @@ impl Session {
             Err(error) if self.identity.client.is_stopping() => {
                 Err(error.with_detail("Another gateway will complete the statement."))
             }
-            Err(error) => job.fail(error, &self.gateway.database, &self.identity.budget).await,
+            Err(error) => {
+                let (temporaries, budget) = (&self.temporaries, &self.identity.budget);
+                job.fail(error, &|| temporaries.begin(budget)).await
+            }
         }
     }
 }
@@ -94,7 +97,7 @@ impl Gateway {
             }
         }
         for job in ended {
-            sql_schema::drop_builds(job, &self.database, &self.budget).await?;
+            sql_schema::drop_builds(job, &|| self.database.begin(&self.budget)).await?;
         }
         Ok(())
     }
@@ -120,7 +123,7 @@ impl Gateway {
             Ok(Some(_)) => Ok(()),
             // The job stays, and is taken over again.
             Err(error) if is_outage(&error) => Err(error),
-            Err(error) => job.fail(error, &self.database, &self.budget).await.map(drop),
+            Err(error) => job.fail(error, &|| self.database.begin(&self.budget)).await.map(drop),
         };
         report(&statement.text, outcome);
         Ok(())

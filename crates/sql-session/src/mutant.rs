@@ -4,6 +4,10 @@
 mutants::mutants! {
     /// A replayed transaction goes on even though the client has seen other responses.
     ReplayIgnoresHash,
+    /// A cached plan does not add its lookups to the footprint of the transaction.
+    PlanAddsNoFootprint,
+    /// A cached plan is used although the catalog has other answers to its lookups.
+    StalePlanIsUsed,
 }
 
 mutants::planting!();

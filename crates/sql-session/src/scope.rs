@@ -35,7 +35,7 @@ pub(crate) struct Scope {
     pub identity: Arc<Identity>,
     pub role: Oid,
     pub namespace: Namespace,
-    /// The version of the catalog, unless the transaction has changed that.
+    /// The version of the catalog, unless that has temporary objects or changes of the transaction.
     pub version: Option<u64>,
     pub values: Arc<Values>,
     /// The settings with what `set_config` has done to them.

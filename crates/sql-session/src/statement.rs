@@ -1,19 +1,25 @@
 //! Statements on their way from a text to a plan.
 
 use std::ops::Range;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{Node, TransactionStmtKind};
 use sql_bind::{Pieces, Syntax};
-use sql_catalog::SearchPath;
+use sql_catalog::{Answers, SearchPath};
 use sql_ir::{Plan, Statement};
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Error, Reservation, Result, Type, error};
 use sql_wire::Column;
 
+use crate::mutant::{Mutant, planted};
 use crate::parsing;
 use crate::scope::Scope;
+
+/// Stands for the version of a catalog that has temporary objects or uncommitted changes.
+const NO_VERSION: u64 = u64::MAX;
 
 /// The parse tree of one statement.
 pub(crate) struct Tree {
@@ -98,36 +104,44 @@ pub(crate) struct Bound {
     pub statement: Statement,
     pub columns: Option<Arc<[Column]>>,
     verb: Verb,
+    /// Its catalog has a footprint of its own, for the lookups of this statement.
+    scope: Scope,
 }
 
 impl Bound {
     /// Binds a statement. With `None`, it may have no parameters.
-    pub fn new(syntax: Syntax<'_>, types: Option<&[Type]>, scope: &Scope) -> Result<Self> {
+    pub fn new(syntax: Syntax<'_>, types: Option<&[Type]>, mut scope: Scope) -> Result<Self> {
+        scope.namespace.catalog = scope.namespace.catalog.tracked(&scope.identity.budget);
         let verb = Verb::of(syntax.node).ok_or_else(|| Error::unsupported("this kind of statement here"))?;
-        let statement = sql_bind::statement(syntax, types, scope)?;
+        let statement = sql_bind::statement(syntax, types, &scope)?;
         let column = |output: &sql_ir::Output| Column {
             name: output.name.clone(),
             ty: output.value.ty(),
             origin: output.origin.map_or((0, 0), |(table, column)| (table, column as i16)),
         };
         let columns = statement.outputs.as_ref().map(|outputs| outputs.iter().map(column).collect());
-        Ok(Self { statement, columns, verb })
+        Ok(Self { statement, columns, verb, scope })
     }
 
-    pub fn plan(self, scope: &Scope) -> Result<Arc<Planned>> {
-        let Self { statement, columns, verb } = self;
-        let version = scope.version.filter(|_| !statement.is_transient);
-        let plan = Arc::new(sql_plan::plan(statement, scope)?);
+    pub fn plan(self) -> Result<Arc<Planned>> {
+        let Self { statement, columns, verb, scope } = self;
+        let is_transient = statement.is_transient;
+        let plan = Arc::new(sql_plan::plan(statement, &scope)?);
+        let answers = (!is_transient).then(|| scope.namespace.catalog.answers());
+        let version = AtomicU64::new(scope.version.unwrap_or(NO_VERSION));
         let names = columns
             .iter()
             .flat_map(|columns| &**columns)
             .map(|column| size_of::<Column>() + column.name.len());
-        let bytes = size_of::<Planned>() + plan.size + 2 * names.sum::<usize>();
+        let bytes = size_of::<Planned>()
+            + plan.size
+            + 2 * names.sum::<usize>()
+            + answers.as_deref().map_or(0, Answers::size);
         let typed = |(column, ty): (&Column, &Type)| Column { ty: *ty, ..column.clone() };
         let result =
             columns.as_ref().map(|columns| columns.iter().zip(&plan.result_types).map(typed).collect());
         let (writes, search_path) = (plan.writes(), scope.namespace.search_path.clone());
-        Ok(Arc::new(Planned { plan, columns, result, verb, writes, bytes, version, search_path }))
+        Ok(Arc::new(Planned { plan, columns, result, verb, writes, bytes, answers, version, search_path }))
     }
 }
 
@@ -143,21 +157,35 @@ pub(crate) struct Planned {
     pub writes: bool,
     /// Roughly the memory that it takes.
     pub bytes: usize,
-    version: Option<u64>,
-    search_path: Arc<SearchPath>,
+    /// What it has looked up in the catalog, unless it cannot be used again.
+    answers: Option<Arc<Answers>>,
+    /// A version of the catalog that is known to have the same answers.
+    version: AtomicU64,
+    pub search_path: Arc<SearchPath>,
 }
 
 impl Planned {
-    /// Returns the version of the catalog for which the plan can be used again, if there is one.
-    pub fn version(&self) -> Option<u64> {
-        self.version
+    pub fn is_reusable(&self) -> bool {
+        self.answers.is_some()
     }
 
-    /// Returns whether planning it again would give the same.
+    /// Returns whether planning it again would give the same. If so, its lookups count as those of the transaction.
     pub fn fits(&self, scope: &Scope) -> bool {
-        self.version.is_some()
-            && self.version == scope.version
-            && self.search_path == scope.namespace.search_path
+        let catalog = &scope.namespace.catalog;
+        let Some(answers) = self.answers.as_ref().filter(|_| self.search_path == scope.namespace.search_path)
+        else {
+            return false;
+        };
+        if scope.version != Some(self.version.load(Relaxed)) {
+            if !catalog.gives(answers) && !planted(Mutant::StalePlanIsUsed) {
+                return false;
+            }
+            scope.version.into_iter().for_each(|version| self.version.store(version, Relaxed));
+        }
+        if !planted(Mutant::PlanAddsNoFootprint) {
+            catalog.note_answers(answers);
+        }
+        true
     }
 }
 
@@ -184,7 +212,7 @@ impl Command {
     }
 }
 
-/// A prepared statement. A query keeps no parse tree: after a schema change, its text is parsed again.
+/// A prepared statement. A query keeps no parse tree: if its plan no longer fits, its text is parsed again.
 pub(crate) struct Prepared {
     pub text: Arc<str>,
     pub parameters: Vec<Type>,

@@ -76,9 +76,9 @@ impl<'a> Relation<'a> {
     }
 
     pub(crate) fn all(scope: Scope<'a>) -> impl Iterator<Item = Self> {
-        let system = SystemTable::all().filter(move |table| scope.includes(table.id));
+        let system = SystemTable::all().filter(move |table| scope.includes(table.id, table.name));
         scope
-            .objects()
+            .objects(None)
             .filter_map(Self::of)
             .flat_map(|relation| {
                 let indexes = relation.table().into_iter().flat_map(indexes);

@@ -1,10 +1,11 @@
 //! Computed tables, and how they are declared.
 
-use sql_catalog::{Catalog, INFORMATION_SCHEMA, Object, PG_CATALOG, Table};
+use sql_catalog::{Catalog, Class, INFORMATION_SCHEMA, Object, PG_CATALOG, Table};
 use sql_functions::Environment;
 use sql_types::{Oid, Result, Type, Value};
 
 use crate::lookup::Lookup;
+use crate::selection::{Key, Selection};
 use crate::tables;
 
 /// PostgreSQL's own views have ids from this one on, and its tables lower ones.
@@ -23,7 +24,10 @@ pub struct SystemTable {
     pub name: &'static str,
     /// The names and types of the columns.
     pub columns: &'static [(&'static str, Type)],
-    keys: &'static [&'static str],
+    /// The names of the columns that are a [`Key`] of each kind.
+    ids: &'static [&'static str],
+    names: &'static [&'static str],
+    references: &'static [&'static str],
     compute: Compute,
 }
 
@@ -36,12 +40,22 @@ impl SystemTable {
         compute: Compute,
     ) -> Self {
         let schema = if id > INFORMATION_SCHEMA { INFORMATION_SCHEMA } else { PG_CATALOG };
-        Self { id, schema, name, columns, keys: &[], compute }
+        Self { id, schema, name, columns, ids: &[], names: &[], references: &[], compute }
     }
 
-    /// Names the columns that hold the id of the object from which a row is computed, or of a part of that object.
-    pub(crate) const fn keyed_by(self, keys: &'static [&'static str]) -> Self {
-        Self { keys, ..self }
+    /// Names the columns that are a [`Key::Id`].
+    pub(crate) const fn keyed_by(self, ids: &'static [&'static str]) -> Self {
+        Self { ids, ..self }
+    }
+
+    /// Names the columns that are a [`Key::Name`].
+    pub(crate) const fn named_by(self, names: &'static [&'static str]) -> Self {
+        Self { names, ..self }
+    }
+
+    /// Names the columns that are a [`Key::Reference`].
+    pub(crate) const fn referring_by(self, references: &'static [&'static str]) -> Self {
+        Self { references, ..self }
     }
 
     pub(crate) fn all() -> impl Iterator<Item = &'static Self> {
@@ -64,16 +78,25 @@ impl SystemTable {
         (self.compute)(Scope::new(environment))
     }
 
-    /// Returns whether [`SystemTable::rows_for`] can find rows by the column at this position.
-    #[must_use]
-    pub fn is_key(&self, column: usize) -> bool {
-        self.columns.get(column).is_some_and(|(name, _)| self.keys.contains(name))
+    /// Returns the positions of the columns by which [`SystemTable::rows_for`] can find rows, the best first.
+    pub fn keys(&self) -> impl Iterator<Item = (usize, Key)> {
+        let all = [(self.ids, Key::Id), (self.names, Key::Name), (self.references, Key::Reference)];
+        let position = |name: &&str| self.columns.iter().position(|(other, _)| other == name);
+        all.into_iter()
+            .flat_map(move |(names, key)| names.iter().filter_map(position).map(move |at| (at, key)))
     }
 
-    /// Returns the rows that have `id` in a [key](SystemTable::is_key), and perhaps a few more. The cost does not grow
-    /// with the catalog.
-    pub fn rows_for(&self, environment: &dyn Environment, id: Oid) -> Result<Vec<Vec<Value>>> {
-        (self.compute)(Scope::new(environment).only(id))
+    /// Returns the rows that have one of the values in a [key](SystemTable::keys), and perhaps a few more. An array stands
+    /// for its elements. The cost does not grow with the catalog.
+    pub fn rows_for(
+        &self,
+        environment: &dyn Environment,
+        column: usize,
+        values: &[Value],
+    ) -> Result<Vec<Vec<Value>>> {
+        let key = self.keys().find(|(position, _)| *position == column);
+        let selection = key.and_then(|(_, key)| Selection::of(environment.catalog(), key, values));
+        (self.compute)(Scope { only: selection.as_ref(), ..Scope::new(environment) })
     }
 }
 
@@ -82,7 +105,7 @@ impl SystemTable {
 pub(crate) struct Scope<'a> {
     pub(crate) environment: &'a dyn Environment,
     pub(crate) catalog: &'a Catalog,
-    only: Option<Oid>,
+    only: Option<&'a Selection>,
 }
 
 impl<'a> Scope<'a> {
@@ -90,13 +113,14 @@ impl<'a> Scope<'a> {
         Self { environment, catalog: environment.catalog(), only: None }
     }
 
-    /// Leaves out all objects but the one that has this id, or a part with this id.
-    pub(crate) fn only(self, id: Oid) -> Self {
-        Self { only: Some(id), ..self }
+    /// Leaves out all objects but some.
+    pub(crate) fn only(self, selection: &'a Selection) -> Self {
+        Self { only: Some(selection), ..self }
     }
 
-    pub(crate) fn includes(self, id: Oid) -> bool {
-        self.only.is_none_or(|only| only == id)
+    /// Returns whether it includes something that is built in.
+    pub(crate) fn includes(self, id: Oid, name: &str) -> bool {
+        self.only.is_none_or(|only| only.ids.contains(&id) || only.names.contains(name))
     }
 
     pub(crate) fn lookup(self) -> Lookup<'a> {
@@ -111,14 +135,14 @@ impl<'a> Scope<'a> {
         Ok(&self.catalog.schema(id)?.name)
     }
 
-    pub(crate) fn objects(self) -> impl Iterator<Item = &'a Object> {
+    /// Returns its objects. With a class, it may leave out those of other classes.
+    pub(crate) fn objects(self, class: Option<Class>) -> Box<dyn Iterator<Item = &'a Object> + 'a> {
         let catalog = self.catalog;
-        let one = self.only.and_then(|id| {
-            let element =
-                || catalog.object(id.checked_sub(1)?).filter(|object| matches!(object, Object::Enum(_)));
-            catalog.object(id).or_else(|| catalog.object(catalog.table_of(id)?.id)).or_else(element)
-        });
-        self.only.is_none().then(|| catalog.objects()).into_iter().flatten().chain(one)
+        match (self.only, class) {
+            (Some(only), _) => Box::new(only.objects.iter().filter_map(|id| catalog.object(*id))),
+            (None, Some(class)) => Box::new(catalog.objects_of(class)),
+            (None, None) => Box::new(catalog.objects()),
+        }
     }
 
     pub(crate) fn tables(self) -> impl Iterator<Item = &'a Table> {
@@ -129,7 +153,7 @@ impl<'a> Scope<'a> {
 /// Returns the objects of one kind in a [`Scope`].
 macro_rules! objects {
     ($scope:expr, $kind:ident) => {
-        $scope.objects().filter_map(|object| match object {
+        $scope.objects(Some(sql_catalog::Class::$kind)).filter_map(|object| match object {
             sql_catalog::Object::$kind(object) => Some(&**object),
             _ => None,
         })

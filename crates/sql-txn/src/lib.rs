@@ -2,9 +2,9 @@
 //! unchanged in the simulation.
 //!
 //! A [`Transaction`] reads at a snapshot and keeps its writes. Its commit is one write of the [`Store`], on the condition
-//! that nothing which it read has changed. It uses the catalog of its snapshot, and commits only if that is still the
-//! present one, so two schemas are never in use at once. If one write is not enough, it locks its tables, and commits in
-//! many.
+//! that nothing which it read has changed. It commits only if all that it has looked up in the catalog is still the same,
+//! so two definitions of an object are never in use at once. If one write is not enough, it locks its tables, and commits
+//! in many.
 
 mod database;
 mod large_commit;
@@ -17,9 +17,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sql_types::{Error, error};
 
-pub use database::{Database, Findings, Records};
+pub use database::{Database, Findings, Records, Temporaries};
 pub use span::Span;
-pub use store::{Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write};
+pub use store::{
+    ChangesPage, Condition, Event, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
+};
 pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction};
 
 /// Returns the error `40001`, after which a transaction can start over.

@@ -76,6 +76,28 @@ mutants::mutants! {
     LoadReplacesRows,
     /// A write is sent without a condition that asks the clock.
     WriteSkipsClock,
+    /// Changes are read only up to the timestamp at which the first page is closed.
+    ChangesEndBeforeClosed,
+    /// The changes of the keys that a page leaves out are not read.
+    ChangesSkipRest,
+    /// A commit is rebased and sent again whatever has changed in the catalog.
+    ResentCommitIgnoresChanges,
+    /// A schema change is rebased if the objects that it writes are the same, whatever else it has looked up.
+    RebasedSchemaChangeChecksOnlyWrites,
+    /// What a statement looks up after the first read is not compared with the catalog of the snapshot.
+    LateLookupIsNotChecked,
+    /// A transaction moves to a catalog that has the lock of a large commit, or away from one.
+    RebaseIgnoresLock,
+    /// A commit that schema changes keep overtaking does not make them wait.
+    ResentCommitTakesNoClaim,
+    /// A session uses its temporary objects whatever its record says.
+    TemporaryRecordIsNotRead,
+    /// A commit that uses temporary objects does not test the record of its session.
+    TemporaryWriteIsNotTested,
+    /// A change of temporary objects whose outcome is unknown counts as rolled back.
+    UnknownTemporaryChangeIsForgotten,
+    /// The rows of temporary tables count as belonging to no table.
+    RepairIgnoresTemporaryTables,
 }
 
 mutants::planting!();

@@ -1,10 +1,11 @@
 //! What the gateway needs of the store. The program supplies a cluster, and the simulation a model.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use sql_types::Result;
+use sql_types::{Result, error};
 
 use crate::mutant::{Mutant, planted};
 use crate::{Span, conflict, unknown};
@@ -36,6 +37,16 @@ pub trait Store: Send + Sync {
     fn scan_keys(&self, span: Span, limit: usize) -> BoxFuture<'_, Result<Page>> {
         Box::pin(async move { Ok(self.scan(span, false, limit, None).await?.0) })
     }
+
+    /// Reads one page of the changes to the keys of a span that lie above `after` and up to `until`. With `keys_only`, their
+    /// values may be left out. It fails with a conflict if `after` is too old.
+    fn changes(
+        &self,
+        span: Span,
+        after: u64,
+        until: u64,
+        keys_only: bool,
+    ) -> BoxFuture<'_, Result<ChangesPage>>;
 
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
     ///
@@ -78,6 +89,9 @@ pub type Hold = Box<dyn Send + Sync>;
 /// How often a write of unknown outcome is asked about, and the pause between two questions.
 const SETTLE_TRIES: u32 = 3;
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
+/// How many pages of changes in a row may get no further, and the pause after each.
+const MAX_STALLS: u32 = 50;
+const STALL_PAUSE: Duration = Duration::from_millis(2);
 
 impl dyn Store + '_ {
     /// Like [`Store::send`], for any write that can take one more condition. Its timestamp is later than all that
@@ -125,6 +139,51 @@ impl dyn Store + '_ {
             rest = page.rest;
         }
         Ok(())
+    }
+
+    /// Passes all [changes](Store::changes) of a span to `take`, until that breaks off. Those of one key come in their
+    /// order, but those of different keys may not.
+    pub async fn each_change(
+        &self,
+        span: Span,
+        after: u64,
+        until: u64,
+        keys_only: bool,
+        mut take: impl FnMut(Event) -> Result<ControlFlow<()>>,
+    ) -> Result<ControlFlow<()>> {
+        // The spans that are not closed yet, each with the timestamp up to which it has been read.
+        let (mut open, mut stalls) = (vec![(span, after)], 0);
+        while let Some((span, after)) = open.pop() {
+            if after >= until || span.start >= span.end {
+                continue;
+            }
+            let ChangesPage { events, closed, resume } =
+                self.changes(span.clone(), after, until, keys_only).await?;
+            for event in events {
+                if take(event)?.is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            let end =
+                resume.map_or(span.end.clone(), |resume| resume.clamp(span.start.clone(), span.end.clone()));
+            if end == span.start || end == span.end && closed <= after {
+                stalls += 1;
+                if stalls == MAX_STALLS {
+                    return Err(error!(SYSTEM_ERROR, "the cluster does not report its latest changes")
+                        .with_hint("Try again later. kvctl status shows the state of the cluster."));
+                }
+                self.sleep(STALL_PAUSE).await;
+            } else {
+                stalls = 0;
+            }
+            if !planted(Mutant::ChangesSkipRest) {
+                open.push((Span { start: end.clone(), end: span.end }, after));
+            }
+            if !planted(Mutant::ChangesEndBeforeClosed) {
+                open.push((Span { start: span.start, end }, closed.max(after)));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
     }
 }
 
@@ -186,6 +245,28 @@ pub struct Page {
     pub rows: Vec<(Bytes, Bytes)>,
     /// What remains of the span, if anything.
     pub rest: Option<Span>,
+}
+
+/// The response to [`Store::changes`]. It may end before `until`, before the end of the span, or both.
+#[derive(Clone, Debug)]
+pub struct ChangesPage {
+    /// All changes up to `closed` of the keys before `resume`, in the order of their timestamps, and then of their keys.
+    pub events: Vec<Event>,
+    /// These keys get no further change at or below this timestamp. To go on with them, use it as `after`.
+    pub closed: u64,
+    /// The page leaves out the keys from here on. To get them, ask again with this as the start of the span.
+    pub resume: Option<Bytes>,
+}
+
+/// A change of a key.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Event {
+    /// The key.
+    pub key: Bytes,
+    /// The timestamp of the write.
+    pub timestamp: u64,
+    /// The new value, or `None` if the key was deleted.
+    pub value: Option<Bytes>,
 }
 
 /// Decides who waits for whom: the older transaction goes first.

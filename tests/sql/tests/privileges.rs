@@ -190,8 +190,8 @@ async fn nothing_shows_what_a_role_may_not_read() {
     assert!(failure.state == "23502" && !failure.detail.contains("hidden"), "{failure:?}");
     let mut other = second.connect().await;
     other.rows("CREATE TEMP TABLE scratch AS SELECT 1").await;
-    let schema = admin.rows("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'pg_temp%'").await.concat();
-    assert_eq!(admin.query(&format!("TABLE {schema}.scratch")).await.state(), Some("0A000"));
+    let schema = other.rows("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'pg_temp%'").await.concat();
+    assert_eq!(admin.query(&format!("TABLE {schema}.scratch")).await.state(), Some("42P01"));
     other.rows("SELECT 'hidden'").await;
     assert_eq!(
         app.rows("SELECT query FROM pg_stat_activity WHERE usename <> user").await,

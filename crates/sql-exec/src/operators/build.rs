@@ -30,7 +30,7 @@ pub(crate) fn build<'p>(plan: &'p Plan, operator: &'p Operator) -> Result<Node<'
     Ok(match operator {
         Operator::Scan(scan) if scan.is_point() => Box::new(PointScan::new(scan)),
         Operator::Scan(scan) => Box::new(SpanScan::new(scan)),
-        Operator::System { table, columns, id } => Box::new(SystemScan::new(table, columns, id.as_ref())),
+        Operator::System { table, columns, key } => Box::new(SystemScan::new(table, columns, key.as_ref())),
         Operator::Values { rows, columns } => {
             evaluating(Values::new(rows, columns), waits(plan, rows.iter().flatten()))
         }

@@ -1,7 +1,7 @@
 //! The rows that do not come from a scan of a table.
 
 use sql_functions::{Body, Rows};
-use sql_ir::{Expr, Operator, Var, Write};
+use sql_ir::{Expr, Operator, SystemKey, Var, Write};
 use sql_system::SystemTable;
 use sql_types::{Result, Value};
 
@@ -13,21 +13,21 @@ use crate::write;
 pub(super) struct SystemScan<'p> {
     table: &'p SystemTable,
     columns: &'p [Var],
-    id: Option<&'p Expr>,
+    key: Option<&'p SystemKey>,
     rows: Option<RowBuffer>,
 }
 
 impl<'p> SystemScan<'p> {
-    pub fn new(table: &'p SystemTable, columns: &'p [Var], id: Option<&'p Expr>) -> Self {
-        Self { table, columns, id, rows: None }
+    pub fn new(table: &'p SystemTable, columns: &'p [Var], key: Option<&'p SystemKey>) -> Self {
+        Self { table, columns, key, rows: None }
     }
 
     async fn compute(&mut self, cx: &mut Context<'_>) -> Result<()> {
-        let rows = match self.id {
-            Some(id) => match cx.eval(id).await?.as_int().map(u32::try_from) {
-                Ok(Ok(id)) => self.table.rows_for(cx.environment, id)?,
-                _ => Vec::new(),
-            },
+        let rows = match self.key {
+            Some(key) => {
+                let values = cx.eval_all(&key.values).await?;
+                self.table.rows_for(cx.environment, key.column, &values)?
+            }
             None => self.table.rows(cx.environment)?,
         };
         let buffer = self.rows.insert(RowBuffer::new(cx.budget));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sql_catalog::{Catalog, Deferral, Name, Object, Table, keys};
+use sql_catalog::{Deferral, Name, Table, keys};
 use sql_functions::Environment;
 use sql_txn::{Deferred, Mark, Transaction};
 use sql_types::{Error, Oid, Result, Value, bail};
@@ -45,7 +45,8 @@ fn deferrable_named(name: &Name, deferred: bool, environment: &dyn Environment) 
     }
     let name = &name.name;
     for schema in schemas {
-        let all = tables_in(catalog, schema).flat_map(constraints_of);
+        let all =
+            catalog.tables_with_constraint(schema, name).into_iter().flat_map(|table| constraints_of(table));
         let named = Vec::from_iter(all.filter(|(found, _)| *found == name).map(|(_, deferrable)| deferrable));
         if deferred && named.contains(&None) {
             bail!(WRONG_OBJECT_TYPE, "constraint \"{name}\" is not deferrable");
@@ -55,13 +56,6 @@ fn deferrable_named(name: &Name, deferred: bool, environment: &dyn Environment) 
         }
     }
     bail!(UNDEFINED_OBJECT, "constraint \"{name}\" does not exist")
-}
-
-fn tables_in(catalog: &Catalog, schema: Oid) -> impl Iterator<Item = &Table> {
-    catalog.objects().filter_map(move |object| match object {
-        Object::Table(table) if table.schema == schema => Some(&**table),
-        _ => None,
-    })
 }
 
 /// Returns the name of each constraint, with its id if it can be deferred.

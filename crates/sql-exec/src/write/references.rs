@@ -64,11 +64,9 @@ impl Reference {
             }));
         }
         all.sort_by_key(|reference| reference.key().id);
-        for (child, build) in catalog.builds().filter(|_| !planted(Mutant::ParentIgnoresPendingKey)) {
-            if matches!(&build.target, Target::ForeignKey(key, _) if key.parent == parent.id) {
-                all.extend(Self::find(child.id, build.id(), catalog));
-            }
-        }
+        let pending =
+            catalog.pending_keys_to(parent.id).filter(|_| !planted(Mutant::ParentIgnoresPendingKey));
+        all.extend(pending.filter_map(|(child, build)| Self::find(child.id, build.id(), catalog)));
         Ok(all)
     }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use sql_catalog::{ColumnId, Index, KeyColumn, Table};
-use sql_system::SystemTable;
 use sql_types::{Scalar, Type};
 
 use super::conditions::rejects_null;
@@ -229,24 +228,6 @@ impl<'a> Source<'a> {
 }
 
 impl Planner {
-    /// Returns the id of the object to which the conditions restrict a computed table.
-    pub(super) fn system_id(
-        &self,
-        table: &SystemTable,
-        columns: &[Var],
-        conditions: &[&Expr],
-    ) -> Option<Expr> {
-        let vars = columns.iter().copied().collect();
-        let mut keys = columns.iter().enumerate().filter(|(position, _)| table.is_key(*position));
-        keys.find_map(|(_, var)| {
-            let column = Column { analysis: &self.analysis, var: *var, table: &vars };
-            conditions.iter().find_map(|condition| match column.constraint(condition)?.constraint {
-                Constraint::Compare(Comparison::Equal, id) => Some(id),
-                _ => None,
-            })
-        })
-    }
-
     pub(super) fn table(
         &mut self,
         table: &Arc<Table>,

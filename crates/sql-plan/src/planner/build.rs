@@ -33,8 +33,8 @@ impl Planner {
                 return Ok(self.table(&table, &columns, for_update, conditions, want));
             }
             Relation::System { table, columns } => {
-                let id = self.system_id(table, &columns, &conditions.iter().collect::<Vec<_>>());
-                return Ok(self.filter(Operator::System { table, columns, id }, conditions).into());
+                let key = self.system_key(table, &columns, &conditions.iter().collect::<Vec<_>>());
+                return Ok(self.filter(Operator::System { table, columns, key }, conditions).into());
             }
             Relation::Join { .. } => return self.join(relation, conditions, want),
             Relation::Set { operator, all, inputs, columns } => {

@@ -49,7 +49,7 @@ impl Planner {
             Relation::Functions { .. } | Relation::Limit { .. } | Relation::Recursion { .. } => {
                 Estimate::of(100.0).filtered(conditions)
             }
-            Relation::System { table, columns } if self.system_id(table, columns, conditions).is_some() => {
+            Relation::System { table, columns } if self.system_key(table, columns, conditions).is_some() => {
                 Estimate::of(5.0)
             }
             Relation::System { .. } | Relation::Cte { .. } | Relation::Write(_) => {

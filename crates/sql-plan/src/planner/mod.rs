@@ -17,6 +17,7 @@ mod membership;
 mod modifier;
 mod prune;
 mod semijoin;
+mod system;
 mod walk;
 
 use sql_functions::Environment;

@@ -71,8 +71,8 @@ impl Pruner<'_> {
                 self.scan(scan);
                 return Ok(());
             }
-            Operator::System { id, .. } => {
-                self.exprs(&*id);
+            Operator::System { key, .. } => {
+                self.exprs(key.iter().flat_map(|key| &key.values));
                 return Ok(());
             }
             Operator::Values { rows, .. } => {

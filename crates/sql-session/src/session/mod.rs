@@ -21,7 +21,7 @@ use imbl::OrdMap;
 use sql_catalog::SearchPath;
 use sql_exec::Runtime;
 use sql_system::Namespace;
-use sql_txn::Transaction;
+use sql_txn::{Temporaries, Transaction};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Notice, Oid, Result, Severity, SqlState, bail, error};
 use sql_wire::{Kind, Request, Response, TransactionStatus};
@@ -71,8 +71,7 @@ pub struct Session {
     pub(crate) portals: Portals,
     pub(crate) output: Output,
     pub(crate) temporary_name: String,
-    /// Whether the temporary schema may exist.
-    pub(crate) has_changed_schema: bool,
+    pub(crate) temporaries: Temporaries,
     pub(crate) identity: Arc<Identity>,
     /// It begins with the first statement that needs the catalog.
     transaction: Option<Transaction>,
@@ -126,7 +125,7 @@ impl Session {
         };
         Ok(Self {
             temporary_name: gateway.register(identity.clone()),
-            has_changed_schema: false,
+            temporaries: Temporaries::new(&gateway.database, &budget),
             statement_time: identity.client.now(),
             source: None,
             identity,
@@ -226,15 +225,12 @@ impl Session {
         Some((timeout, Error::new(SqlState(state), format!("terminating connection due to {name} timeout"))))
     }
 
-    /// Rolls back the transaction, and drops the temporary schema. If the session is simply dropped, or if that fails,
-    /// [`Gateway::sweep`] drops the schema.
+    /// Rolls back the transaction, and discards the temporary tables.
     pub async fn close(mut self) {
         self.roll_back();
         self.portals.clear();
-        if self.has_changed_schema {
-            let dropped = self.gateway.drop_schemas(|schema| schema.name == self.temporary_name).await;
-            self.has_changed_schema = dropped.is_err();
-        }
+        // If this fails, or if the session is simply dropped, the gateway does it later.
+        let _ = self.temporaries.clone().discard().await;
     }
 
     /// Returns the transaction, which it begins if need be.
@@ -243,7 +239,7 @@ impl Session {
             return Err(sql_txn::conflict());
         }
         Ok(self.transaction.get_or_insert_with(|| {
-            let mut transaction = self.gateway.database.begin(&self.identity.budget);
+            let mut transaction = self.temporaries.begin(&self.identity.budget);
             transaction.allow_large_commit(true);
             transaction
         }))
@@ -262,19 +258,33 @@ impl Session {
 
     /// Returns the id of the temporary schema, if it exists.
     pub(crate) fn temporary_schema(&self) -> Option<Oid> {
-        let catalog = self.transaction.as_ref().filter(|_| self.has_changed_schema)?.catalog();
-        Some(catalog.schema_named(&self.temporary_name, &SearchPath::default())?.id)
+        self.transaction.as_ref()?.catalog().temporary_schema()
+    }
+
+    /// Makes the temporary objects fit the stored ones, if other sessions have changed those.
+    pub(crate) fn adapt_temporaries(&mut self) -> Result<()> {
+        if self.transaction()?.outdated_temporaries().is_none() {
+            return Ok(());
+        }
+        let scope =
+            self.scope_of(self.identity.login.role, self.state.settings.current.search_path.clone())?;
+        sql_schema::adapt_temporaries(&mut self.runtime(&scope)?.0)
     }
 
     pub(crate) fn scope(&mut self) -> Result<Scope> {
-        let transaction = self.transaction()?;
-        let catalog = transaction.catalog().clone();
-        let version = (!transaction.changes_schema()).then_some(catalog.version());
-        let values = self.state.settings.current.clone();
-        let role = role::current(&self.identity.login, values.role.as_deref(), &catalog)?;
+        self.adapt_temporaries()?;
+        let catalog = self.transaction.as_ref().ok_or_else(sql_txn::conflict)?.catalog();
+        let values = &self.state.settings.current;
+        let role = role::current(&self.identity.login, values.role.as_deref(), catalog)?;
         let mut search_path = values.search_path.clone();
-        role::restrict(&mut search_path, role, &catalog);
-        if let Some(schema) = self.temporary_schema() {
+        role::restrict(&mut search_path, role, catalog);
+        self.scope_of(role, search_path)
+    }
+
+    fn scope_of(&mut self, role: Oid, mut search_path: Arc<SearchPath>) -> Result<Scope> {
+        let transaction = self.transaction()?;
+        let (catalog, version) = (transaction.catalog().clone(), transaction.catalog_version());
+        if let Some(schema) = catalog.temporary_schema() {
             Arc::make_mut(&mut search_path).temporary = Some(schema);
         }
         Ok(Scope {
@@ -282,7 +292,7 @@ impl Session {
             role,
             namespace: Namespace { catalog, search_path },
             version,
-            values,
+            values: self.state.settings.current.clone(),
             settings: Mutex::new(self.state.settings.clone()),
             prepared: self.state.prepared.clone(),
             transaction_time: self.state.began.unwrap_or(self.statement_time),
@@ -329,8 +339,5 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.gateway.unregister(&self.temporary_name);
-        if self.has_changed_schema {
-            self.gateway.abandon(std::mem::take(&mut self.temporary_name));
-        }
     }
 }

@@ -49,7 +49,7 @@ impl Session {
     }
 
     pub(super) fn share(&self, text: &str, types: &[Type], planned: &Arc<Planned>) {
-        if planned.version().is_some() {
+        if planned.is_reusable() {
             self.gateway.cache.add_plan(text, types, planned);
         }
     }
@@ -57,11 +57,11 @@ impl Session {
     pub(crate) fn bind_query(&mut self, syntax: Syntax<'_>, types: Option<&[Type]>) -> Result<Bound> {
         self.check_not_failed()?;
         self.state.has_queried = true;
-        Bound::new(syntax, types, &self.scope()?)
+        Bound::new(syntax, types, self.scope()?)
     }
 
     pub(crate) fn plan(&mut self, syntax: Syntax<'_>, types: Option<&[Type]>) -> Result<Arc<Planned>> {
-        self.bind_query(syntax, types)?.plan(&self.scope()?)
+        self.bind_query(syntax, types)?.plan()
     }
 
     /// Prepares a query or a write. The errors of the planner are left for when it runs, as in PostgreSQL.
@@ -74,7 +74,7 @@ impl Session {
     ) -> Result<Prepared> {
         let bound = self.bind_query(syntax, Some(types))?;
         let (parameters, columns) = (bound.statement.parameters.clone(), bound.columns.clone());
-        let planned = match bound.plan(&self.scope()?) {
+        let planned = match bound.plan() {
             Err(error) if is_interrupt(&error) => return Err(error),
             planned => planned.ok(),
         };

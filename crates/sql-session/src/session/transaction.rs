@@ -77,8 +77,8 @@ impl Session {
             let (scope, temporary) = (self.scope()?, self.temporary_schema());
             let transaction = self.transaction()?;
             Box::pin(sql_exec::check_deferred(transaction, &scope)).await?;
-            if let Some(schema) = temporary {
-                Box::pin(sql_schema::before_commit(schema, transaction)).await?;
+            if temporary.is_some() {
+                Box::pin(sql_schema::before_commit(transaction)).await?;
             }
         }
         Ok(Ending { commits: true, tag, chains, job: None })

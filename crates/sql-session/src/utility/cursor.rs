@@ -45,7 +45,7 @@ impl Session {
         let bound =
             self.bind_query(child(&statement.query)?.into(), Some(types).filter(|types| !types.is_empty()))?;
         let tables = sql_bind::tables(&bound.statement);
-        let planned = bound.plan(&self.scope()?)?;
+        let planned = bound.plan()?;
         if !planned.plan.rules.is_empty() {
             bail!(FEATURE_NOT_SUPPORTED, "DECLARE CURSOR must not contain data-modifying statements in WITH");
         }

@@ -50,8 +50,8 @@ impl Session {
     }
 
     fn discard_temporary(&mut self) -> Result<()> {
-        if self.has_changed_schema {
-            self.transaction()?;
+        if self.temporaries.may_exist() {
+            self.adapt_temporaries()?;
         }
         match self.temporary_schema() {
             Some(schema) => sql_schema::drop_temporary_schema(schema, self.transaction()?),

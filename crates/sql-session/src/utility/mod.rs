@@ -118,7 +118,7 @@ impl Session {
             let name = command_name(tree.own_text());
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name} in a read-only transaction");
         }
-        (self.has_changed_schema, self.state.has_queried, self.state.has_written) = (true, true, true);
+        (self.state.has_queried, self.state.has_written) = (true, true);
         let (scope, temporary_schema, mut notices) = (self.scope()?, self.temporary_name.clone(), Vec::new());
         let cursors = self.portals.values().filter(|portal| portal.lifetime != Lifetime::Session);
         let open_tables = Vec::from_iter(cursors.flat_map(|cursor| cursor.tables.iter().copied()));

@@ -117,12 +117,10 @@ fn serial_sequence(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let Some(column) = relation.attributes().into_iter().find(|column| column.name == name) else {
         bail!(UNDEFINED_COLUMN, "column \"{name}\" of relation \"{}\" does not exist", relation.name);
     };
-    // The default nearly always names the sequence, which saves a search of the catalog.
-    let likely = column.sequence().and_then(|id| lookup.catalog.object(id));
-    let owned = likely.into_iter().chain(lookup.catalog.objects()).find_map(|object| match object {
-        Object::Sequence(sequence) if sequence.owner == Some((relation.id, column.number)) => Some(sequence),
-        _ => None,
-    });
+    let owned =
+        lookup.catalog.sequences_of(relation.id).filter(|it| it.owner == Some((relation.id, column.number)));
+    // A column may own several, of which its default names one.
+    let owned = owned.min_by_key(|sequence| column.sequence() != Some(sequence.id));
     Ok(owned.map(|sequence| lookup.qualify(sequence.schema, &sequence.name)).value())
 }
 

@@ -8,6 +8,7 @@ use crate::lookup::Lookup;
 use crate::namespace::parse_type;
 use crate::procedure::Procedure;
 use crate::relation::Relation;
+use crate::selection::Selection;
 use crate::table::{Cell, NULL, Scope};
 use crate::tables::{COLLATIONS, Description, class};
 use crate::type_info::OPERATOR_CLASSES;
@@ -80,20 +81,24 @@ fn no_rows(_: Call<'_>, _: &[Value]) -> Result<Rows> {
 fn object_description(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let id = oid(&arguments[0])?;
     let catalog = arguments.get(1).map(Value::as_text).transpose()?;
-    let found =
-        Description::all(Scope::new(call.environment).only(id)).find(|Description { object, .. }| {
+    let selection = Selection::of_id(call.environment.catalog(), id);
+    let found = Description::all(Scope::new(call.environment).only(&selection)).find(
+        |Description { object, .. }| {
             let is_in = |name| SystemTable::with_id(object.class).is_some_and(|table| table.name == name);
             object.id == id && object.column == 0 && catalog.is_none_or(is_in)
-        });
+        },
+    );
     Ok(found.map(|description| description.text).value())
 }
 
 fn column_description(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
     let (id, column) = (oid(&arguments[0])?, arguments[1].as_int()?);
-    let found =
-        Description::all(Scope::new(call.environment).only(id)).find(|Description { object, .. }| {
+    let selection = Selection::of_id(call.environment.catalog(), id);
+    let found = Description::all(Scope::new(call.environment).only(&selection)).find(
+        |Description { object, .. }| {
             object.class == class::RELATION && object.id == id && i64::from(object.column) == column
-        });
+        },
+    );
     Ok(found.map(|description| description.text).value())
 }
 

@@ -15,13 +15,13 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, try_join};
 use futures_util::lock::Mutex as AsyncMutex;
-use sql_catalog::{Catalog, Lock, keys};
+use sql_catalog::{Catalog, keys};
 use sql_types::Result;
 
-use super::{decode_number, encode_number};
+use super::{decode_number, descriptors, encode_number};
 use crate::large_commit::Change;
 use crate::mutant::{Mutant, planted};
-use crate::{Condition, Moment, Span, Store, lock};
+use crate::{Condition, Moment, Store, lock};
 
 const VERSION: Bytes = Bytes::from_static(keys::VERSION);
 
@@ -38,6 +38,7 @@ struct Probe {
     is_sent: Arc<AtomicBool>,
 }
 
+#[derive(Clone)]
 struct Cached {
     catalog: Arc<Catalog>,
     /// The latest timestamp at which its version was seen.
@@ -185,52 +186,59 @@ impl Catalogs {
         Ok((result, observation))
     }
 
-    /// Returns the catalog of a snapshot. That is usually the one that was `picked` before the snapshot was taken.
-    pub async fn at(&self, snapshot: u64, picked: &Arc<Catalog>) -> Result<Arc<Catalog>> {
-        let version = picked.version();
+    /// Returns the catalog of a snapshot, unless that has the `version` which was picked before the snapshot was taken.
+    pub async fn at(&self, snapshot: u64, version: u64) -> Result<Option<Arc<Catalog>>> {
         if self.holds(version, snapshot) {
-            return Ok(picked.clone());
+            return Ok(None);
         }
         let present = self.probe().await?;
         if present.version == version && present.timestamp >= snapshot {
-            return Ok(picked.clone());
+            return Ok(None);
         }
         Box::pin(async {
-            let (version, _) = read_version(&*self.store, Some(snapshot)).await?;
-            self.load(Observation { version, timestamp: snapshot }).await
+            match read_version(&*self.store, Some(snapshot)).await?.0 {
+                same if same == version => Ok(None),
+                version => self.load(Observation { version, timestamp: snapshot }).await.map(Some),
+            }
         })
         .await
     }
 
     /// Returns the catalog at a fresh timestamp.
     pub async fn present(&self) -> Result<Arc<Catalog>> {
-        self.load(self.probe().await?).await
+        self.reach(self.probe().await?).await
     }
 
-    /// Returns the catalog whose version was seen, from the cache or from the store.
-    pub async fn load(&self, Observation { version, timestamp }: Observation) -> Result<Arc<Catalog>> {
-        let cached = || Some(self.cached()).filter(|cached| cached.version() == version);
-        if let Some(catalog) = cached() {
+    /// Returns the catalog whose version was seen, or a later one.
+    pub async fn reach(&self, seen: Observation) -> Result<Arc<Catalog>> {
+        Ok(self.advance(seen).await?.catalog)
+    }
+
+    /// Returns the catalog whose version was seen.
+    pub async fn load(&self, seen: Observation) -> Result<Arc<Catalog>> {
+        let Cached { catalog, until } = self.advance(seen).await?;
+        if catalog.version() == seen.version {
             return Ok(catalog);
+        }
+        Ok(Arc::new(Box::pin(descriptors::read(&*self.store, &catalog, until, seen)).await?))
+    }
+
+    /// Brings the cache up to a version that was seen, unless it is further.
+    async fn advance(&self, seen: Observation) -> Result<Cached> {
+        let cached = || lock(&self.cached).clone();
+        let known = cached();
+        if known.catalog.version() >= seen.version {
+            return Ok(known);
         }
         let _turn = self.loading.lock().await;
-        if let Some(catalog) = cached() {
-            return Ok(catalog);
+        let known = cached();
+        if known.catalog.version() >= seen.version {
+            return Ok(known);
         }
-        // This lets the store notice if the new version belongs to other data.
-        self.store.get(keys::BIRTH.into(), Some(timestamp)).await?;
-        let mut catalog = Catalog::new();
-        catalog.set_version(version);
-        self.store
-            .scan_all(Span::prefix(keys::DESCRIPTORS), timestamp, |key, value| catalog.load(key, value))
-            .await?;
-        if let Some(lock) = catalog.lock().cloned() {
-            let written = self.store.get(keys::LOCK.into(), Some(timestamp)).await?.written;
-            catalog.set_lock(Lock { timestamp: written.unwrap_or(timestamp), ..Lock::clone(&lock) });
-        }
-        let catalog = Arc::new(catalog);
-        self.install(catalog.clone(), timestamp);
-        Ok(catalog)
+        let catalog =
+            Arc::new(Box::pin(descriptors::read(&*self.store, &known.catalog, known.until, seen)).await?);
+        self.install(catalog.clone(), seen.timestamp);
+        Ok(Cached { catalog, until: seen.timestamp })
     }
 }
 

@@ -3,6 +3,7 @@
 mod barrier;
 mod catalogs;
 mod counters;
+mod descriptors;
 mod gateways;
 mod groups;
 mod jobs;
@@ -13,6 +14,7 @@ mod repair;
 mod sequences;
 mod series;
 mod setval;
+mod temporaries;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -42,6 +44,8 @@ use sequences::Counter;
 pub(crate) use sequences::{Lot, Source};
 pub(crate) use series::{Run, Series};
 pub(crate) use setval::Setting;
+pub use temporaries::Temporaries;
+pub(crate) use temporaries::{Revision, Stamp};
 
 /// The database as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
@@ -65,6 +69,9 @@ struct Shared {
     groups: Mutex<BTreeMap<Bytes, Group>>,
     /// The keys of the records of its loads.
     loads: Mutex<BTreeSet<Bytes>>,
+    /// The numbers of its sessions, and the number for the next one.
+    sessions: Mutex<BTreeSet<u64>>,
+    next_session: AtomicU64,
 }
 
 impl Database {
@@ -83,6 +90,8 @@ impl Database {
             owners: Mutex::default(),
             groups: Mutex::default(),
             loads: Mutex::default(),
+            sessions: Mutex::default(),
+            next_session: AtomicU64::default(),
         }))
     }
 
@@ -95,7 +104,7 @@ impl Database {
     /// Begins a transaction with the cached catalog. Its first read chooses the snapshot.
     #[must_use]
     pub fn begin(&self, budget: &Budget) -> Transaction {
-        Transaction::new(self.clone(), budget)
+        Transaction::new(self.clone(), None, budget)
     }
 
     /// Returns the newest catalog that the gateway has seen.
@@ -137,7 +146,7 @@ impl Database {
         self.store().sleep(duration).await;
     }
 
-    /// Returns the gateways that have temporary schemas, and have been silent for a minute.
+    /// Returns the gateways that have temporary objects, and have been silent for a minute.
     #[must_use]
     pub fn dead_gateways(&self) -> Vec<u64> {
         lock(&self.0.dead_gateways).clone()

@@ -36,7 +36,7 @@ pub(super) const TRIES: u32 = 256;
 /// A sequence as a transaction knows it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Source {
-    id: Oid,
+    pub id: Oid,
     pub storage: Oid,
     /// The series with the transaction's own changes.
     pub series: Series,
@@ -70,7 +70,7 @@ impl Source {
 pub(crate) struct Lot {
     pub run: Run,
     /// The timestamp of the write that has reserved them. After `setval`, another write may reserve the same values.
-    written: u64,
+    pub(super) written: u64,
 }
 
 /// What the key of a sequence holds, as far as a gateway knows.
@@ -319,7 +319,7 @@ impl Database {
     pub(super) async fn read_for(&self, source: Source, key: Bytes) -> Result<(Read, u64)> {
         let (picked, read) = (self.catalogs().cached(), self.store().get(key, None));
         let (read, _) = self.catalogs().first_read(picked.version(), read, |read| read.moment).await?;
-        let catalog = self.catalogs().at(read.moment.timestamp, &picked).await?;
+        let catalog = self.catalogs().at(read.moment.timestamp, picked.version()).await?.unwrap_or(picked);
         if source.is_in(&catalog) { Ok((read, catalog.version())) } else { Err(conflict()) }
     }
 

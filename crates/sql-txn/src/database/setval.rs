@@ -20,9 +20,9 @@ use crate::{Condition, Write, conflict};
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Setting {
     /// The value after which the sequence goes on.
-    last: i64,
+    pub last: i64,
     /// The next value, if `setval` has named it.
-    next: Option<i64>,
+    pub next: Option<i64>,
 }
 
 impl Setting {

@@ -1,5 +1,7 @@
 //! Compares the counters and the catalog with the stored data, for `kv_check` and `kv_repair`.
 
+use std::sync::Arc;
+
 use sql_types::{Oid, Result};
 
 use super::Transaction;
@@ -22,11 +24,12 @@ impl Transaction {
     }
 
     async fn survey(&mut self, tables: Option<&[Oid]>, all_keys: bool) -> Result<Survey> {
-        let snapshot = self.snapshot().await?;
+        self.confirm().await?;
+        let (snapshot, base) = (self.snapshot().await?, &self.this.base);
+        let catalog = self.this.ahead.clone().unwrap_or_else(|| Arc::new(base.committed(base.version())));
         // A large commit writes its rows before it publishes their descriptors.
-        let at = self.this.base.lock().map_or(snapshot, |lock| lock.timestamp);
-        let (_hold, mut survey) =
-            (self.database.hold(at), Survey::new(&self.database, self.this.base.clone(), Some(at)));
+        let at = catalog.lock().map_or(snapshot, |lock| lock.timestamp);
+        let (_hold, mut survey) = (self.database.hold(at), Survey::new(&self.database, catalog, Some(at)));
         if all_keys {
             survey.read_keys().await?;
         }

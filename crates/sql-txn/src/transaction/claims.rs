@@ -6,12 +6,13 @@ use std::mem::take;
 
 use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
+use sql_catalog::keys;
 use sql_types::Result;
 
 use super::{Mark, Transaction};
 use crate::{Priority, Span, conflict};
 
-/// The most claims of a transaction. Each is a call of the store.
+/// The most claims of a transaction, beside that on the version of the catalog. Each is a call of the store.
 pub(super) const MAX_CLAIMS: usize = 256;
 
 /// The claims of all tries by their first key, each with its end and with whether it is shared.
@@ -44,7 +45,7 @@ impl Transaction {
 
     /// Notes a claim and returns it, unless there are too many. It covers any earlier one with the same start.
     pub(super) fn want(&mut self, Span { start, end }: Span, shared: bool) -> Option<(Span, bool)> {
-        if self.claims.len() >= MAX_CLAIMS && !self.claims.contains_key(&start) {
+        if self.claims.len() >= MAX_CLAIMS && !self.claims.contains_key(&start) && start != keys::VERSION {
             return None;
         }
         let claim = self.claims.entry(start.clone()).or_insert((end.clone(), shared));

@@ -7,7 +7,7 @@ use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
 use super::{Attempt, Mark, Transaction};
-use crate::database::{Observation, version_changes, version_is};
+use crate::database::{Observation, version_changes};
 use crate::mutant::{Mutant, planted};
 use crate::{Condition, Priority, Span, Write, conflict, too_large};
 
@@ -19,7 +19,7 @@ impl Transaction {
     ///
     /// After any error but `08007`, nothing was written and nothing will be.
     pub async fn commit(&mut self) -> Result<()> {
-        if self.this.writes.is_empty() {
+        if self.this.writes.is_empty() && self.this.edits.is_none() {
             return self.confirm().await;
         }
         // The box keeps the future of a transaction that only reads small.
@@ -30,12 +30,24 @@ impl Transaction {
         if self.is_blocked() {
             return Err(conflict());
         }
-        if self.changes_schema() {
-            self.store_new_sequences()?;
+        self.store_new_sequences()?;
+        let revision = self.record_temporaries()?;
+        let result = self.commit_changes().await;
+        if let Some(revision) = revision {
+            self.settle_revision(revision, &result);
         }
-        if !self.has_lock() {
+        result
+    }
+
+    async fn commit_changes(&mut self) -> Result<()> {
+        if self.lacks_record() {
+            self.read_record().await?;
+        }
+        self.move_to(&self.database.catalogs().cached())?;
+        while !self.has_lock() {
             match self.commit_at_once().await {
-                Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.may_be_large => {}
+                Err(error) if error.state.is_conflict() => self.rebase().await?,
+                Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.may_be_large => break,
                 result => return result,
             }
         }
@@ -49,18 +61,18 @@ impl Transaction {
         } else {
             0
         })?;
-        let (next, guard) = match self.changes_schema() {
-            true => (Some(database.catalogs().announce(version).await?), version_is(version)),
-            false => (None, database.catalogs().still(version)),
+        let next = match self.changes_schema() {
+            true => Some(database.catalogs().announce(version).await?),
+            false => None,
         };
+        let guard = self.guard();
         let tests_version = matches!(guard, Condition::Is(..));
         let timestamp = self.send(guard, next).await?;
-        match self.this.catalogs.pop().zip(next) {
-            Some(((_, mut catalog), next)) => {
+        match next.and_then(|next| self.committed_catalog(next)) {
+            Some(catalog) => {
                 if planted(Mutant::BarrierIsRaisedLate) {
-                    let _ = database.catalogs().raise_barrier(next).await;
+                    let _ = database.catalogs().raise_barrier(catalog.version()).await;
                 }
-                catalog.set_version(next);
                 database.catalogs().install(Arc::new(catalog), timestamp);
             }
             None => database.catalogs().saw(Observation { version, timestamp }),
@@ -103,9 +115,9 @@ impl Transaction {
         }
     }
 
-    /// Returns the priority of its writes. One that has read nothing needs none.
+    /// Returns the priority of its writes. One that has neither read nor claimed anything needs none.
     pub(super) fn commit_priority(&mut self) -> Option<Priority> {
-        self.this.snapshot.map(|snapshot| self.priority_from(snapshot))
+        self.this.snapshot.map(|snapshot| self.priority_from(snapshot)).or(self.priority)
     }
 
     /// Adds the conditions under which the results of this try hold at its commit.
@@ -145,8 +157,8 @@ impl Transaction {
             self.priority_from(snapshot);
             self.want_what_was_used();
         }
-        let (version, picked) = (self.this.base.version(), self.database.catalogs().cached());
-        self.this = Attempt::new(&self.database, &self.budget, picked.clone(), None);
+        let (earlier, picked) = (self.this.base.clone(), self.database.catalogs().cached());
+        self.this = Attempt::new(&self.database, self.temporaries.as_ref(), &self.budget, &picked);
         self.drawn.rewind();
 
         let claims = self.claims.iter();
@@ -159,7 +171,7 @@ impl Transaction {
         };
         let catalogs = self.database.catalogs();
         let (snapshot, mut base) = match claimed {
-            Some(snapshot) => (snapshot, catalogs.at(snapshot, &picked).await?),
+            Some(snapshot) => (snapshot, catalogs.at(snapshot, picked.version()).await?.unwrap_or(picked)),
             None => {
                 let observation = catalogs.probe().await?;
                 (observation.timestamp, catalogs.load(observation).await?)
@@ -168,8 +180,8 @@ impl Transaction {
         if planted(Mutant::OldSnapshotUsesNewestCatalog) {
             base = catalogs.present().await?;
         }
-        self.has_met_schema_change |= base.version() != version;
-        (self.this.snapshot, self.this.base) = (Some(snapshot), base);
+        self.has_met_schema_change |= base.version() != earlier.version() && !earlier.agrees_with(&base);
+        (self.this.snapshot, self.this.base) = (Some(snapshot), self.this.base.moved_to(&base, []));
         Ok(())
     }
 

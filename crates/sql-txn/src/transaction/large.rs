@@ -50,7 +50,7 @@ impl Transaction {
         let Attempt { base, writes, expected, needs_unlock, .. } = &self.this;
         let Some(lock) = base.lock().filter(|_| !self.has_lock()) else { return false };
         let mut keys = writes.latest().map(|(key, _)| key).chain(expected.keys());
-        self.changes_schema()
+        self.this.edits.is_some()
             || (*needs_unlock || keys.any(|key| lock.covers(key))) && !planted(Mutant::WriterIgnoresLock)
     }
 

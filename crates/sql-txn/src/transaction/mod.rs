@@ -9,9 +9,11 @@ mod large;
 mod load;
 mod reading;
 mod reads;
+mod rebase;
 mod schema;
 mod sequences;
 mod space;
+mod temporary;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,15 +25,17 @@ use sql_types::{Budget, Oid, Reservation, Result};
 
 use crate::database::Owner;
 use crate::mutant::{Mutant, planted};
-use crate::{Database, Priority};
+use crate::{Database, Priority, Temporaries};
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
 pub use load::Load;
 use reads::Reads;
+use schema::Edits;
 pub use sequences::CachedValues;
 use sequences::Drawn;
 pub use space::Growth;
+use temporary::Temporary;
 use writes::Writes;
 
 /// A point in a transaction. A read from it sees the writes that the transaction made before, and no later ones.
@@ -48,13 +52,15 @@ impl Mark {
 /// Any call may fail with a [`conflict`](crate::conflict). It can then [start over](Transaction::start_over).
 pub struct Transaction {
     database: Database,
+    /// Those of its session, if it has one.
+    temporaries: Option<Temporaries>,
     budget: Budget,
     /// It is set with the first snapshot, and stays the same for all tries.
     priority: Option<Priority>,
     claims: Claims,
     drawn: Drawn,
     may_be_large: bool,
-    /// Whether a schema change has come between two of its tries.
+    /// Whether a schema change has met the footprint of one of its tries.
     has_met_schema_change: bool,
     /// It is there from when a try asks for the lock of a large commit.
     owner: Option<Owner>,
@@ -66,12 +72,18 @@ type NewSequences = BTreeMap<(Oid, Oid), i64>;
 
 /// What is discarded when a transaction starts over.
 struct Attempt {
-    /// It is only set once `base` is known to be its catalog.
+    /// It is only set once its catalog is known to be `base` or `ahead`.
     snapshot: Option<u64>,
-    /// The catalog without the transaction's own changes.
-    base: Arc<Catalog>,
-    /// The catalog after each of those, with the first mark that sees it.
-    catalogs: Vec<(Mark, Catalog)>,
+    /// The catalog with the session's temporary objects, but without the transaction's own changes.
+    base: Catalog,
+    /// The catalog of the snapshot, while that is later than `base`.
+    ahead: Option<Arc<Catalog>>,
+    edits: Option<Edits>,
+    temporary: Option<Temporary>,
+    /// How often its commit has been rebased.
+    rebases: u32,
+    /// Whether its last commit has tested the barrier in place of the version.
+    relies_on_barrier: bool,
     /// The first mark that will see what is written now.
     now: Mark,
     reads: Reads,
@@ -96,12 +108,25 @@ struct Attempt {
 }
 
 impl Attempt {
-    fn new(database: &Database, budget: &Budget, base: Arc<Catalog>, snapshot: Option<u64>) -> Self {
-        let limits = database.limits();
+    fn new(
+        database: &Database,
+        temporaries: Option<&Temporaries>,
+        budget: &Budget,
+        picked: &Catalog,
+    ) -> Self {
+        let (limits, stamp) = (database.limits(), temporaries.map(Temporaries::stamp));
+        let mut base = picked.clone().tracked(budget);
+        if let Some(part) = stamp.as_ref().and_then(|stamp| stamp.catalog.as_ref()) {
+            base = base.with_temporaries_of(part);
+        }
         Self {
-            snapshot,
+            snapshot: None,
             base,
-            catalogs: Vec::new(),
+            ahead: None,
+            edits: None,
+            temporary: stamp.map(Temporary::new),
+            rebases: 0,
+            relies_on_barrier: false,
             now: Mark(0),
             reads: Reads::new(limits.operations.saturating_mul(2), budget.reserve()),
             writes: Writes::new(limits, budget.reserve()),
@@ -121,11 +146,12 @@ impl Attempt {
 }
 
 impl Transaction {
-    pub(crate) fn new(database: Database, budget: &Budget) -> Self {
-        let this = Attempt::new(&database, budget, database.catalogs().cached(), None);
+    pub(crate) fn new(database: Database, temporaries: Option<Temporaries>, budget: &Budget) -> Self {
+        let this = Attempt::new(&database, temporaries.as_ref(), budget, &database.catalogs().cached());
         let drawn = Drawn::new(budget.reserve());
         Self {
             database,
+            temporaries,
             budget: budget.clone(),
             priority: None,
             claims: Claims::new(),
@@ -135,6 +161,12 @@ impl Transaction {
             owner: None,
             this,
         }
+    }
+
+    /// Begins another transaction of the same session, to take the place of this one.
+    #[must_use]
+    pub fn successor(&self) -> Self {
+        Self::new(self.database.clone(), self.temporaries.clone(), &self.budget)
     }
 
     /// Returns the present point. A statement reads from the mark at its start, and a savepoint is a mark.
@@ -148,7 +180,7 @@ impl Transaction {
     pub fn roll_back_to(&mut self, mark: Mark) {
         self.this.writes.roll_back_to(mark);
         self.this.growth.roll_back_to(mark);
-        while self.this.catalogs.pop_if(|(made, _)| *made > mark).is_some() {}
+        self.undo_edits(mark);
         self.this.deferrals.roll_back_to(mark);
         self.this.differences.retain(|key| self.this.writes.changed_at(key).is_some());
         self.this.loading = None;
@@ -169,6 +201,7 @@ impl Transaction {
     }
 
     fn set(&mut self, key: Bytes, change: Option<Bytes>) -> Result<()> {
+        self.note_use(&key);
         self.this.writes.set(key, change, self.this.now)?;
         if self.may_be_large { Ok(()) } else { self.this.writes.check_fit(0) }
     }

@@ -180,13 +180,17 @@ impl Transaction {
         Ok(self.database.hold(snapshot))
     }
 
-    /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It costs nothing
-    /// once the transaction has read something. Otherwise it checks that the catalog is the present one.
+    /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It usually costs
+    /// nothing once the transaction has read something. Otherwise it checks its lookups against the present catalog.
     pub async fn confirm(&mut self) -> Result<()> {
         if self.this.has_assumed {
             return Err(conflict());
         }
-        self.snapshot().await.map(drop)
+        if self.lacks_record() {
+            Box::pin(self.read_record()).await?;
+        }
+        self.snapshot().await?;
+        self.catch_up()
     }
 
     /// Returns the timestamp of the snapshot, which is taken now if there is none.
@@ -199,13 +203,12 @@ impl Transaction {
         Ok(snapshot)
     }
 
-    /// Makes a fresh timestamp the snapshot, or fails with a conflict if that has another catalog.
+    /// Makes a fresh timestamp the snapshot, or fails with a conflict if its catalog differs in what was looked up.
     async fn adopt(&mut self, snapshot: u64) -> Result<()> {
         if !planted(Mutant::ReadIgnoresVersion)
-            && self.database.catalogs().at(snapshot, &self.this.base).await?.version()
-                != self.this.base.version()
+            && let Some(later) = self.database.catalogs().at(snapshot, self.this.base.version()).await?
         {
-            return Err(conflict());
+            self.fall_behind(later)?;
         }
         self.this.snapshot = Some(snapshot);
         Ok(())
@@ -224,11 +227,17 @@ impl Transaction {
         if self.this.base.lock().is_some() {
             Box::pin(self.snapshot()).await?;
         }
+        self.note_use(key);
         Ok(self.timestamp_for(key))
     }
 
     async fn get_stored(&mut self, key: Bytes) -> Result<Option<Bytes>> {
         let at = self.prepare_read(&key).await?;
+        self.get_at(key, at).await
+    }
+
+    /// Reads a key at a timestamp. Without one, the read chooses the snapshot.
+    pub(super) async fn get_at(&mut self, key: Bytes, at: Option<u64>) -> Result<Option<Bytes>> {
         let read = self.database.store().get(key, at);
         if at.is_some() {
             return Ok(read.await?.value);
@@ -250,6 +259,7 @@ impl Transaction {
         keys: Vec<Bytes>,
         mut take: impl FnMut(usize, Option<Bytes>) -> Result<bool>,
     ) -> Result<()> {
+        keys.iter().for_each(|key| self.note_use(key));
         let mut keys = keys.into_iter().enumerate();
         if (self.this.snapshot.is_none() || keys.len() == 1)
             && let Some((position, first)) = keys.next()

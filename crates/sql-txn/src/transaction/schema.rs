@@ -1,38 +1,101 @@
-//! Schema changes. They are writes like any others, and their commit raises the version of the catalog.
+//! Schema changes. They are writes like any others, and their commit raises the version of the catalog, unless they
+//! concern only temporary objects.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, FilePasswords, Object, SUPERUSER, keys};
-use sql_types::{Oid, Result};
+use sql_types::{Oid, Reservation, Result, bail};
 
-use super::Transaction;
+use super::{Mark, Transaction};
+
+/// A change copies the nodes on its paths through the trees of the catalog, which take about this many bytes.
+const PATH_BYTES: usize = 16 << 10;
+/// A catalog has about one such path for this many objects. Further changes find theirs copied already.
+const OBJECTS_PER_PATH: usize = 16;
+
+/// Returns roughly the memory that an object with this descriptor takes in a catalog, in bytes.
+pub(super) fn memory_of(descriptor: &[u8]) -> usize {
+    2 * descriptor.len() + 1024
+}
+
+/// The schema changes of a try.
+pub(super) struct Edits {
+    /// The catalog with all of them.
+    pub catalog: Catalog,
+    /// What each has replaced, oldest first.
+    undo: Vec<Undo>,
+    /// How many of them concern stored objects.
+    stored: usize,
+    memory: Reservation,
+}
+
+struct Undo {
+    /// The first mark that sees the change.
+    made: Mark,
+    id: Oid,
+    before: Option<Object>,
+    is_temporary: bool,
+    bytes: usize,
+}
 
 impl Transaction {
-    /// Returns the catalog of the snapshot, with the transaction's own schema changes.
+    /// Returns its catalog, with the session's temporary objects and the transaction's own schema changes. The lookups in
+    /// it and in its clones make up the footprint of the transaction.
     #[must_use]
     pub fn catalog(&self) -> &Catalog {
-        self.this.catalogs.last().map_or(&self.this.base, |(_, catalog)| catalog)
+        self.this.edits.as_ref().map_or(&self.this.base, |edits| &edits.catalog)
     }
 
-    /// Returns whether it has changed the schema, so that the version of its catalog does not identify that.
+    /// Returns the version of its catalog, if that is all that the catalog consists of.
     #[must_use]
-    pub fn changes_schema(&self) -> bool {
-        !self.this.catalogs.is_empty()
+    pub fn catalog_version(&self) -> Option<u64> {
+        let base = &self.this.base;
+        (self.this.edits.is_none() && base.temporary_schema().is_none()).then(|| base.version())
+    }
+
+    /// Returns whether its commit raises the version. So does the first table of a database even if it is temporary,
+    /// because the version tells this data from any that replaces it.
+    pub(super) fn changes_schema(&self) -> bool {
+        self.this.edits.as_ref().is_some_and(|edits| edits.stored > 0 || self.this.base.version() == 0)
+    }
+
+    /// Returns the ids of the temporary objects that it has changed, or those of the stored ones.
+    pub(super) fn changed_ids(&self, is_temporary: bool) -> BTreeSet<Oid> {
+        let undo = self.this.edits.iter().flat_map(|edits| &edits.undo);
+        undo.filter(|undo| undo.is_temporary == is_temporary).map(|undo| undo.id).collect()
+    }
+
+    /// Returns the stored catalog as its commit leaves it, unless it has no schema changes.
+    pub(super) fn committed_catalog(&self, version: u64) -> Option<Catalog> {
+        let mut catalog = self.this.edits.as_ref()?.catalog.committed(version);
+        if self.written_at(&keys::descriptor(SUPERUSER)).is_some() {
+            catalog.note_dropped_role();
+        }
+        Some(catalog)
     }
 
     /// Creates or replaces a descriptor.
     pub fn put_object(&mut self, object: Object) -> Result<()> {
-        let before = self.growth();
-        self.put(keys::descriptor(object.id()), object.encode()?)?;
+        let (before, descriptor) = (self.growth(), object.encode()?);
+        let (bytes, is_temporary) = (memory_of(&descriptor), self.catalog().would_be_temporary(&object));
+        let most = self.database.limits().value_bytes;
+        if !is_temporary {
+            self.put(keys::descriptor(object.id()), descriptor)?;
+        } else if descriptor.len() > most {
+            bail!(
+                PROGRAM_LIMIT_EXCEEDED,
+                "definition is too big: size {}, maximum size {most}",
+                descriptor.len()
+            );
+        }
+        self.this.growth.note(self.this.now);
         // Somebody has to be able to log in to free space, and to lock out whoever fills the disks.
         if matches!(&object, Object::Role(role) if role.is_superuser || self.catalog().role(role.id).is_ok())
         {
             self.excuse_since(before);
         }
-        if let Some(Object::Enum(committed)) = self.this.base.object(object.id()).cloned() {
-            self.change_catalog(|catalog| catalog.keep_committed(committed));
-        }
-        self.change_catalog(|catalog| catalog.put(object));
-        Ok(())
+        self.edit(object.id(), Some(object), is_temporary, bytes)
     }
 
     /// Records the passwords of the first superuser's file. Like that role, they can be written while the disks are full.
@@ -45,11 +108,12 @@ impl Transaction {
         if self.catalog().role(id).is_ok() {
             // Otherwise the database would look new once its last role is gone, and let any name in as a superuser.
             self.set(keys::descriptor(SUPERUSER), Object::tombstone(SUPERUSER))?;
-            self.change_catalog(Catalog::note_dropped_role);
         }
-        self.set(keys::descriptor(id), Object::tombstone(id))?;
-        self.change_catalog(|catalog| catalog.remove(id));
-        Ok(())
+        let is_temporary = self.catalog().is_temporary(id);
+        if !is_temporary {
+            self.set(keys::descriptor(id), Object::tombstone(id))?;
+        }
+        self.edit(id, None, is_temporary, 0)
     }
 
     /// Leaves a job that deletes all keys with this prefix after the commit.
@@ -57,11 +121,37 @@ impl Transaction {
         self.put(keys::job(&prefix), Bytes::new())
     }
 
-    fn change_catalog(&mut self, change: impl FnOnce(&mut Catalog)) {
-        let now = self.this.now;
-        let unseen = self.this.catalogs.pop_if(|(made, _)| *made == now);
-        let mut catalog = unseen.map_or_else(|| self.catalog().clone(), |(_, catalog)| catalog);
-        change(&mut catalog);
-        self.this.catalogs.push((now, catalog));
+    fn edit(&mut self, id: Oid, object: Option<Object>, is_temporary: bool, bytes: usize) -> Result<()> {
+        let base = &self.this.base;
+        let new =
+            || Edits { catalog: base.clone(), undo: Vec::new(), stored: 0, memory: self.budget.reserve() };
+        let edits = self.this.edits.get_or_insert_with(new);
+        let copies_paths = !is_temporary && edits.stored * OBJECTS_PER_PATH < base.size();
+        let bytes = bytes + 2 * size_of::<Undo>() + if copies_paths { PATH_BYTES } else { 0 };
+        if let Err(error) = edits.memory.grow(bytes) {
+            self.this.edits.take_if(|edits| edits.undo.is_empty());
+            return Err(error);
+        }
+        if let Some(Object::Enum(committed)) = base.object(id) {
+            edits.catalog.keep_committed(committed.clone());
+        }
+        let before = edits.catalog.object(id).cloned();
+        edits.undo.push(Undo { made: self.this.now, id, before, is_temporary, bytes });
+        edits.stored += usize::from(!is_temporary);
+        edits.catalog.set(id, object, is_temporary);
+        Ok(())
+    }
+
+    /// Undoes the schema changes that a mark does not see.
+    pub(super) fn undo_edits(&mut self, mark: Mark) {
+        let Some(edits) = &mut self.this.edits else { return };
+        while let Some(Undo { id, before, is_temporary, bytes, .. }) =
+            edits.undo.pop_if(|undo| undo.made > mark)
+        {
+            edits.catalog.set(id, before, is_temporary);
+            edits.stored -= usize::from(!is_temporary);
+            edits.memory.shrink(bytes);
+        }
+        self.this.edits.take_if(|edits| edits.undo.is_empty());
     }
 }

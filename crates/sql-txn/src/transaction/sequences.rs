@@ -1,7 +1,8 @@
 //! The values that a transaction draws from counters.
 //!
 //! A sequence that the transaction has created or restarted counts here, because nobody else can see it. The commit
-//! stores its last value. Of any other sequence, a statement takes as many values at once as it is likely to need.
+//! stores its last value, or leaves that to the session if the sequence is temporary. Of any other sequence, a statement
+//! takes as many values at once as it is likely to need.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -13,8 +14,8 @@ use sql_types::{Error, Oid, Reservation, Result, bail, error};
 
 use super::{Mark, Transaction};
 use crate::database::{Lot, Run, Series, Setting, Source, encode_number};
-use crate::lock;
 use crate::mutant::{Mutant, planted};
+use crate::{Database, Temporaries, lock};
 
 /// The memory that remembering a value takes, in bytes. Vectors grow by doubling.
 const VALUE_BYTES: usize = 16;
@@ -148,7 +149,8 @@ impl Transaction {
 
     /// Returns the value that an earlier try has drawn at this point, unless a new one has to take its place.
     async fn earlier_value(&mut self, source: Source) -> Result<Option<i64>> {
-        let is_first_of_statement = !self.drawn.stocks.contains_key(&source.storage);
+        let (is_first_of_statement, keeper) =
+            (!self.drawn.stocks.contains_key(&source.storage), self.keeper_of(source.id));
         self.drawn.stock(source);
         let Some(tape) = self.drawn.values.get_mut(&source.storage) else { return Ok(None) };
         // A new value would follow a `setval` that comes later in this transaction, and has already taken effect.
@@ -161,7 +163,7 @@ impl Transaction {
             && is_first_of_statement
             && source.cache == 1
             && tape.used < tape.values.len()
-            && Box::pin(self.database.last_value(source)).await? != tape.values.last().copied()
+            && Box::pin(last_value(&self.database, keeper, source)).await? != tape.values.last().copied()
         {
             tape.values.truncate(tape.used);
         }
@@ -177,12 +179,16 @@ impl Transaction {
         if let Some(value) = cached.next(sequence.id, source) {
             return Ok(value);
         }
-        let expected_rows = self.drawn.expected_rows;
+        let (expected_rows, keeper) = (self.drawn.expected_rows, self.keeper_of(source.id));
         let stock = self.drawn.stock(source);
         if stock.unused.run.count == 0 {
             let wanted =
                 (expected_rows - stock.used).max(stock.used.saturating_mul(GROWTH)).clamp(1, LARGEST_RUN);
-            stock.unused = Box::pin(self.database.draw(source, wanted)).await?.unwrap_or_default();
+            let lot = match keeper {
+                Some(temporaries) => temporaries.draw(source),
+                None => Box::pin(self.database.draw(source, wanted)).await?,
+            };
+            stock.unused = lot.unwrap_or_default();
         }
         let mut run = stock.unused.run.take(source.cache).ok_or_else(|| ended(sequence))?;
         stock.used = stock.used.saturating_add(run.count);
@@ -260,6 +266,7 @@ impl Transaction {
         // Nothing undoes it, so the privileges must be the present ones.
         self.confirm().await?;
         self.drawn.stock(source).unused = Lot::default();
+        let keeper = self.keeper_of(source.id);
         // Others may have drawn since an earlier try, and repeating the call would hand out their values again.
         let (settings, call) = (&mut self.drawn.settings, (source.storage, setting));
         if let Some(skipped) = settings.values[settings.used..].iter().position(|earlier| *earlier == call) {
@@ -267,7 +274,10 @@ impl Transaction {
             return Ok(());
         }
         self.drawn.memory.grow(4 * VALUE_BYTES)?;
-        self.database.set_sequence(source, setting).await?;
+        match keeper {
+            Some(temporaries) => temporaries.set_position(source, setting),
+            None => self.database.set_sequence(source, setting).await?,
+        }
         // This call has overwritten what earlier tries did with the sequence from here on.
         settings.values.extract_if(settings.used.., |(storage, _)| *storage == source.storage).for_each(drop);
         settings.values.insert(settings.used, call);
@@ -280,6 +290,9 @@ impl Transaction {
     /// such a value, the transaction commits only if nobody draws it meanwhile.
     pub async fn promised_value(&mut self, sequence: Oid) -> Result<Option<i64>> {
         let Some(source) = self.source(self.catalog().sequence(sequence)?) else { return Ok(None) };
+        if let Some(temporaries) = self.keeper_of(sequence) {
+            return Ok(temporaries.position(source).and_then(|position| position.next));
+        }
         // Taking the snapshot first lets the commit notice every write after the value was read.
         self.confirm().await?;
         let promised = self.database.promised_value(source).await?;
@@ -299,7 +312,7 @@ impl Transaction {
     pub async fn last_value(&mut self, sequence: Oid) -> Result<Option<i64>> {
         let sequence = self.catalog().sequence(sequence)?.clone();
         match self.source(&sequence) {
-            Some(source) => self.database.last_value(source).await,
+            Some(source) => last_value(&self.database, self.keeper_of(source.id), source).await,
             None => Ok(self.this.new_sequences.get(&(sequence.id, sequence.storage)).copied()),
         }
     }
@@ -310,13 +323,29 @@ impl Transaction {
         (committed.storage == sequence.storage).then(|| Source::new(sequence, committed))
     }
 
+    /// Returns the storage and the last value of each temporary sequence that it has created or restarted, or of each
+    /// stored one.
+    pub(super) fn started_sequences(&self, is_temporary: bool) -> Vec<(Oid, i64)> {
+        let catalog = self.catalog();
+        let is_kept = |id, storage| {
+            catalog.is_temporary(id) == is_temporary
+                && catalog.sequence(id).is_ok_and(|it| it.storage == storage)
+        };
+        let kept = self.this.new_sequences.iter().filter(|((id, storage), _)| is_kept(*id, *storage));
+        kept.map(|((_, storage), last)| (*storage, *last)).collect()
+    }
+
     pub(super) fn store_new_sequences(&mut self) -> Result<()> {
-        for ((id, storage), last) in self.this.new_sequences.clone() {
-            if self.catalog().sequence(id).is_ok_and(|sequence| sequence.storage == storage) {
-                self.put(keys::sequence(storage), encode_number(last))?;
-            }
-        }
-        Ok(())
+        let mut started = self.started_sequences(false).into_iter();
+        started.try_for_each(|(storage, last)| self.put(keys::sequence(storage), encode_number(last)))
+    }
+}
+
+/// Returns the last value that a sequence has handed out or reserved. A temporary one has its session as its `keeper`.
+async fn last_value(database: &Database, keeper: Option<Temporaries>, source: Source) -> Result<Option<i64>> {
+    match keeper {
+        Some(temporaries) => Ok(temporaries.position(source).map(|position| position.last)),
+        None => database.last_value(source).await,
     }
 }
 

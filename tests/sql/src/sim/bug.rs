@@ -5,6 +5,8 @@ use std::fmt::{self, Display, Formatter};
 /// A known bug of any crate.
 #[derive(Clone, Copy, Debug)]
 pub enum Bug {
+    /// One of the catalog.
+    Catalog(sql_catalog::mutant::Mutant),
     /// One of transactions.
     Txn(sql_txn::mutant::Mutant),
     /// One of the executor.
@@ -22,6 +24,7 @@ impl Bug {
             .chain(sql_exec::mutant::Mutant::ALL.iter().copied().map(Self::Exec))
             .chain(sql_schema::mutant::Mutant::ALL.iter().copied().map(Self::Schema))
             .chain(sql_session::mutant::Mutant::ALL.iter().copied().map(Self::Session))
+            .chain(sql_catalog::mutant::Mutant::ALL.iter().copied().map(Self::Catalog))
     }
 
     /// Returns the bug with this name.
@@ -33,6 +36,7 @@ impl Bug {
     /// Plants it in this thread until the result is dropped.
     pub(super) fn plant(self) -> Box<dyn fmt::Debug> {
         match self {
+            Self::Catalog(mutant) => Box::new(sql_catalog::mutant::Planted::new(Some(mutant))),
             Self::Txn(mutant) => Box::new(sql_txn::mutant::Planted::new(Some(mutant))),
             Self::Exec(mutant) => Box::new(sql_exec::mutant::Planted::new(Some(mutant))),
             Self::Schema(mutant) => Box::new(sql_schema::mutant::Planted::new(Some(mutant))),
@@ -44,6 +48,7 @@ impl Bug {
 impl Display for Bug {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Catalog(mutant) => mutant.name(),
             Self::Txn(mutant) => mutant.name(),
             Self::Exec(mutant) => mutant.name(),
             Self::Schema(mutant) => mutant.name(),

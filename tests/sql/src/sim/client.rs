@@ -113,6 +113,11 @@ impl Client {
         Self { prepared: Some(BTreeMap::new()), ..self }
     }
 
+    /// Ends the session, as a gateway does when its client leaves.
+    pub async fn close(self) {
+        self.session.close().await;
+    }
+
     /// Cancels the next statement after this time.
     #[cfg(test)]
     pub fn cancel_after(&self, duration: Duration) {
@@ -272,7 +277,9 @@ impl sql_session::Client for Socket {
         false
     }
 
-    fn note(&self, _: Event) {}
+    fn note(&self, event: Event) {
+        self.cluster.state().replays += usize::from(matches!(event, Event::Replay));
+    }
 
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
         let mut cancel = self.cancel.lock().unwrap();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use sql_txn::{Condition, Moment, Outcome, Read, Span, Write, conflict};
+use sql_txn::{Condition, Event, Moment, Outcome, Read, Span, Write, conflict};
 use sql_types::Result;
 
 #[derive(Default)]
@@ -34,6 +34,18 @@ impl Data {
     pub fn scan(&self, span: &Span, timestamp: u64) -> Vec<(Bytes, Option<Bytes>)> {
         let keys = self.versions.range::<Bytes, _>(&span.start..&span.end);
         keys.map(|(key, _)| (key.clone(), self.get(key, timestamp).value)).collect()
+    }
+
+    /// Returns the changes of a span above `after` and up to `until`, by their timestamps and then by their keys.
+    pub fn changes(&self, span: &Span, after: u64, until: u64) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (key, versions) in self.versions.range::<Bytes, _>(&span.start..&span.end) {
+            let within =
+                versions.iter().filter(|(written, _)| after < *written && *written <= until).cloned();
+            events.extend(within.map(|(timestamp, value)| Event { key: key.clone(), timestamp, value }));
+        }
+        events.sort_by_key(|event| event.timestamp);
+        events
     }
 
     /// Returns the keys with a prefix that have a value at a timestamp.

@@ -7,7 +7,7 @@ use futures_util::future::{join, select};
 use sql_catalog::keys;
 
 use super::client::{Client, start_gateway};
-use super::schedules::{failed, rows, with_two_gateways};
+use super::pair::{failed, rows, with_two_gateways};
 use super::store::{Cluster, data_prefix};
 use super::{TIDY_AFTER, stored};
 

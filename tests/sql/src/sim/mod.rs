@@ -5,14 +5,18 @@
 //! time, and the indexes and views their tables. The values of a sequence must rise in real time, and follow `setval`.
 
 mod bug;
+mod catalog;
 mod client;
 mod clock;
 mod data;
 #[cfg(test)]
 mod full_disk;
 #[cfg(test)]
+mod growth;
+#[cfg(test)]
 mod idle_cursors;
 mod in_process;
+mod pair;
 mod reads;
 mod recovery;
 #[cfg(test)]
@@ -22,6 +26,7 @@ mod sequences;
 mod serial;
 mod store;
 mod stored;
+mod temporary;
 mod tickets;
 mod workload;
 
@@ -113,6 +118,8 @@ struct Run {
     tickets: RefCell<Tickets>,
     /// The number of gateways that were started.
     started: Cell<u64>,
+    /// The number of sessions that were opened.
+    sessions: Cell<usize>,
     deaths: Cell<usize>,
 }
 
@@ -120,9 +127,10 @@ struct Run {
 pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String> {
     let run = catch_unwind(|| {
         let _planted = bug.map(Bug::plant);
-        let (history, tickets, started, deaths) = Default::default();
-        let run = Run { seed, cluster: Cluster::new(seed), history, tickets, started, deaths };
+        let (history, tickets, started, sessions, deaths) = Default::default();
+        let run = Run { seed, cluster: Cluster::new(seed), history, tickets, started, sessions, deaths };
         run.cluster.clock.run(run.all());
+        workload::schedule(seed).into_iter().for_each(|schedule| schedule());
         if workload::is_about_counters(seed) { recovery::run(seed).map(|()| run) } else { Ok(run) }
     });
     let Run { cluster, history, tickets, deaths, .. } = run.map_err(|_| "the run has panicked")??;
@@ -180,7 +188,7 @@ impl Run {
         .await;
         let mut client = Client::connect(&self.cluster, &gateway);
         for query in workload::CONTENTS {
-            self.transact(&mut client, vec![(*query).to_owned()]).await;
+            self.transact(&mut client, 0, vec![(*query).to_owned()]).await;
         }
     }
 
@@ -209,18 +217,20 @@ impl Run {
     }
 
     async fn session(&self, mut client: Client) {
+        let session = self.sessions.get() + 1;
+        self.sessions.set(session);
         while !self.is_over() {
             let statements = workload::transaction(self.seed, &mut self.cluster.state().random);
-            self.transact(&mut client, statements).await;
+            self.transact(&mut client, session, statements).await;
         }
     }
 
     /// Runs a transaction, and adds it to the history.
-    async fn transact(&self, client: &mut Client, statements: Vec<String>) {
+    async fn transact(&self, client: &mut Client, session: usize, statements: Vec<String>) {
         let latest = || self.cluster.state().data.latest;
         let (position, began) = (self.history.borrow().len(), latest());
         let observed =
-            Observed { statements: statements.clone(), responses: Vec::new(), began, ended: began };
+            Observed { session, statements: statements.clone(), responses: Vec::new(), began, ended: began };
         self.history.borrow_mut().push(observed);
         for statement in &statements {
             let sent = self.cluster.clock.now();

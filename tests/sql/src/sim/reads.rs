@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use sql_session::Gateway;
-use sql_txn::{Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write};
+use sql_txn::{
+    ChangesPage, Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write,
+};
 use sql_types::{Budget, Result};
 
 use super::client::{Client, Response};
@@ -67,6 +69,16 @@ impl Store for Counting {
             page.rows.iter().for_each(|(key, _)| self.count(key));
             Ok((page, moment))
         })
+    }
+
+    fn changes(
+        &self,
+        span: Span,
+        after: u64,
+        until: u64,
+        keys_only: bool,
+    ) -> BoxFuture<'_, Result<ChangesPage>> {
+        self.link.changes(span, after, until, keys_only)
     }
 
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {

@@ -6,7 +6,7 @@ use futures_util::future::{join, join_all};
 use sql_catalog::keys;
 
 use super::client::{Client, start_gateway};
-use super::schedules::{failed, rows, with_two_gateways};
+use super::pair::{failed, rows, with_two_gateways};
 use super::store::Cluster;
 
 const NEXT: &str = "SELECT nextval('s')";

@@ -3,15 +3,17 @@
 //! The transactions that have committed run in that order. Each other one must fit between two of them, at some moment
 //! between its first request and its last response.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::client::{Client, Response, start_gateway};
 use super::store::Cluster;
-use super::workload::{SET_TICKET, SETUP, TEMPORARY, TICKET};
+use super::workload::{SET_TICKET, SETUP, TICKET};
 
 /// A transaction as its client saw it.
 #[derive(Debug)]
 pub struct Observed {
+    /// Tells the sessions apart, each of which has temporary objects of its own.
+    pub session: usize,
     pub statements: Vec<String>,
     /// They end early after a fault, or if the gateway has died.
     pub responses: Vec<Response>,
@@ -42,7 +44,7 @@ impl Observed {
     fn is_serial(&self) -> bool {
         let uses_sequence =
             |statement: &str| statement.starts_with(TICKET) || statement.starts_with(SET_TICKET);
-        !self.statements.iter().any(|statement| statement == TEMPORARY || uses_sequence(statement))
+        !self.statements.iter().any(|statement| uses_sequence(statement))
     }
 }
 
@@ -68,7 +70,9 @@ async fn execute(
     commits: Vec<(&Observed, u64)>,
     mut others: Vec<&Observed>,
 ) -> Result<(), String> {
-    let mut client = Client::connect(cluster, &start_gateway(cluster, 1).1);
+    let (gateway, mut sessions) = (start_gateway(cluster, 1).1, BTreeMap::new());
+    let connect = || Client::connect(cluster, &gateway);
+    let mut client = connect();
     for statement in SETUP {
         client.run(statement, None).await;
     }
@@ -80,7 +84,8 @@ async fn execute(
                 others.push(observed);
                 continue;
             }
-            let responses = responses(&mut client, &observed.statements[..observed.certain().len()]).await;
+            let client = sessions.entry(observed.session).or_insert_with(connect);
+            let responses = responses(client, &observed.statements[..observed.certain().len()]).await;
             if responses == observed.certain() {
                 continue;
             }
@@ -97,7 +102,8 @@ async fn execute(
         if !observed.may_have_committed() {
             return Err(format!("a transaction has committed although it failed: {observed:?}"));
         }
-        let responses = responses(&mut client, &observed.statements).await;
+        let responses =
+            responses(sessions.entry(observed.session).or_insert_with(connect), &observed.statements).await;
         let is_late = observed.certain().len() == responses.len() && observed.ended < next;
         if !responses.starts_with(observed.certain())
             || matches!(responses.last(), Some(Response::Failed(_)))

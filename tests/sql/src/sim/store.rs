@@ -7,15 +7,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
 use sql_txn::{
-    Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write, too_large,
+    ChangesPage, Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write,
+    too_large,
 };
 use sql_types::{Result, error};
 
 use super::clock::Clock;
 use super::data::Data;
+
+/// How long a claim lasts.
+const CLAIM_TIME: Duration = Duration::from_secs(1);
 
 /// The cluster, and the source of all chance in a run. Clones share it.
 #[derive(Clone)]
@@ -57,6 +62,12 @@ pub struct State {
     /// How many calls the gateways have made, and how many of them would have taken an entry in the log.
     pub round_trips: usize,
     pub log_entries: usize,
+    /// The bytes of the keys and values that they have read.
+    pub bytes_read: usize,
+    /// How often their transactions have been replayed.
+    pub replays: usize,
+    /// If this is set, the claims on the version of the catalog make younger writers of it wait. Each has its end.
+    pub version_claims: Option<BTreeMap<Priority, Duration>>,
     /// The writes on their way, by their arrival and their number, each with the transaction that it commits.
     in_flight: BTreeMap<(Duration, usize), (Write, Option<usize>)>,
     /// The outcome of each write by its number, once it has one.
@@ -66,6 +77,21 @@ pub struct State {
 impl State {
     fn moment(&self, timestamp: u64, asked: Option<u64>) -> Moment {
         Moment { timestamp, barrier: if asked.is_none() { self.data.barrier } else { 0 } }
+    }
+
+    fn count_read(&mut self, key: &[u8], value: Option<&Bytes>) {
+        self.bytes_read += key.len() + value.map_or(0, Bytes::len);
+    }
+
+    /// Returns whether a write has to wait for the claim of an older transaction.
+    fn is_held_up(&self, write: &Write, now: Duration) -> bool {
+        let is_older = |other: &Priority| write.priority.is_none_or(|own| *other < own);
+        write.changes.iter().any(|(key, _)| key == keys::VERSION)
+            && self.version_claims.iter().flatten().any(|(other, end)| is_older(other) && now < *end)
+    }
+
+    fn end_claim(&mut self, priority: Option<Priority>) {
+        self.version_claims.iter_mut().for_each(|claims| claims.retain(|other, _| Some(*other) != priority));
     }
 
     /// Returns the transaction that takes effect with a write, which the session of `sender` has sent.
@@ -123,6 +149,9 @@ impl Cluster {
             spills: 0,
             round_trips: 0,
             log_entries: 0,
+            bytes_read: 0,
+            replays: 0,
+            version_claims: None,
             in_flight: BTreeMap::new(),
             outcomes: Vec::new(),
         };
@@ -136,6 +165,7 @@ impl Cluster {
             let ((_, number), (write, transaction)) = first.remove_entry();
             if state.outcomes[number].is_none() {
                 let outcome = state.data.write(&write);
+                state.end_claim(write.priority);
                 if let Outcome::Applied(timestamp) = outcome {
                     let committed = state.committed_by(&write, transaction);
                     state.commits.extend(committed.map(|transaction| (transaction, timestamp)));
@@ -168,11 +198,17 @@ pub struct Link {
     cluster: Cluster,
     /// Until then, the gateway neither sends nor receives.
     paused_until: Mutex<Duration>,
+    /// How much longer than usual each message takes.
+    lag: Duration,
 }
 
 impl Link {
     pub fn new(cluster: &Cluster) -> Self {
-        Self { cluster: cluster.clone(), paused_until: Mutex::default() }
+        Self::lagging(cluster, Duration::ZERO)
+    }
+
+    pub fn lagging(cluster: &Cluster, lag: Duration) -> Self {
+        Self { cluster: cluster.clone(), paused_until: Mutex::default(), lag }
     }
 
     fn pause(&self, probability: f64) {
@@ -184,7 +220,7 @@ impl Link {
     /// Carries a request or a response.
     async fn travel(&self) {
         let clock = &self.cluster.clock;
-        clock.sleep(self.cluster.delay()).await;
+        clock.sleep(self.lag + self.cluster.delay()).await;
         self.pause(0.002);
         let paused_until = *self.paused_until.lock().unwrap();
         clock.until(paused_until).await;
@@ -223,7 +259,8 @@ impl Link {
         // The kind of a write is told from the conditions that can fail.
         write.conditions.retain(|condition| !matches!(condition, Condition::BarrierAtMost(u64::MAX)));
         let is_commit = write.changes.iter().any(|(key, _)| {
-            key == keys::VERSION || key.starts_with(&data_prefix()) || key.starts_with(keys::PROGRESS)
+            key == keys::VERSION
+                || [keys::TABLES, keys::PROGRESS, keys::SESSIONS].iter().any(|prefix| key.starts_with(prefix))
         });
         let transaction = self.cluster.state().running.filter(|_| is_commit);
         // Another gateway then takes over, at the worst moment.
@@ -232,6 +269,9 @@ impl Link {
         }
         Box::pin(async move {
             self.request().await?;
+            while self.cluster.state().is_held_up(&write, self.cluster.clock.now()) {
+                self.cluster.clock.sleep(Duration::from_millis(1)).await;
+            }
             {
                 let state = self.cluster.state();
                 // A blind insert has to learn that its conditions fail.
@@ -281,9 +321,10 @@ impl Store for Link {
     }
 
     fn get(&self, key: Bytes, at: Option<u64>) -> BoxFuture<'_, Result<Read>> {
-        Box::pin(self.read(at, move |state, timestamp| Read {
-            moment: state.moment(timestamp, at),
-            ..state.data.get(&key, timestamp)
+        Box::pin(self.read(at, move |state, timestamp| {
+            let read = state.data.get(&key, timestamp);
+            state.count_read(&key, read.value.as_ref());
+            Read { moment: state.moment(timestamp, at), ..read }
         }))
     }
 
@@ -305,9 +346,35 @@ impl Store for Link {
                 true => Span { end: Span::key(next.clone()).end, ..span },
                 false => Span { start: next.clone(), ..span },
             });
-            let rows =
+            let rows: Vec<_> =
                 keys.into_iter().take(examined).filter_map(|(key, value)| Some((key, value?))).collect();
+            rows.iter().for_each(|(key, value)| state.count_read(key, Some(value)));
             (Page { rows, rest }, state.moment(timestamp, at))
+        }))
+    }
+
+    /// With faults, a page may be closed at any timestamp, even at `after`, and may end at any key.
+    fn changes(
+        &self,
+        span: Span,
+        after: u64,
+        until: u64,
+        keys_only: bool,
+    ) -> BoxFuture<'_, Result<ChangesPage>> {
+        let (ends_early, resumes) = (self.cluster.fault(0.3), self.cluster.fault(0.3));
+        Box::pin(self.read(Some(after), move |state, _| {
+            assert!(after < until && until <= state.data.latest, "changes are asked for in the future");
+            let closed = if ends_early { state.random.random_range(after..until) } else { until };
+            let keys = if resumes { state.data.scan(&span, until) } else { Vec::new() };
+            let resume = keys.choose(&mut state.random).map(|(key, _)| key.clone());
+            let resume = resume.filter(|key| *key > span.start);
+            let page = Span { end: resume.clone().unwrap_or(span.end), start: span.start };
+            let mut events = state.data.changes(&page, after, closed);
+            for event in &mut events {
+                event.value.iter_mut().filter(|_| keys_only).for_each(Bytes::clear);
+                state.count_read(&event.key, event.value.as_ref());
+            }
+            ChangesPage { events, closed, resume }
         }))
     }
 
@@ -371,15 +438,20 @@ impl Store for Link {
         Box::new(())
     }
 
-    /// Makes nobody wait: a claim may end at any time, so nothing may rely on it. Any key may begin a range.
-    fn claim(&self, _: Priority, span: Span, _: bool) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
+    /// Makes nobody wait by default: a claim may end at any time, so nothing may rely on it. Any key may begin a range.
+    fn claim(&self, priority: Priority, span: Span, _: bool) -> BoxFuture<'_, Result<(u64, Option<Span>)>> {
         Box::pin(self.read(None, move |state, timestamp| {
+            if let Some(claims) = state.version_claims.as_mut().filter(|_| span.start == keys::VERSION) {
+                claims.insert(priority, self.cluster.clock.now() + CLAIM_TIME);
+            }
             let split = state.data.scan(&span, timestamp).into_iter().nth(4).filter(|_| state.is_split);
             (timestamp, split.map(|(start, _)| Span { start, ..span }))
         }))
     }
 
-    fn release(&self, _: Priority, _: Vec<Bytes>) {}
+    fn release(&self, priority: Priority, _: Vec<Bytes>) {
+        self.cluster.state().end_claim(Some(priority));
+    }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.cluster.clock.sleep(duration + Duration::from_micros(50)))

@@ -52,6 +52,7 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
         &data_prefix(),
         keys::JOBS,
         keys::GATEWAYS,
+        keys::SESSIONS,
         keys::LOCK,
         keys::LARGE_COMMITS,
         keys::LOADS,
@@ -66,7 +67,7 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     }
 }
 
-fn catalog_at(data: &Data, timestamp: u64) -> Catalog {
+pub fn catalog_at(data: &Data, timestamp: u64) -> Catalog {
     let mut catalog = Catalog::new();
     data.with_prefix(keys::DESCRIPTORS, timestamp)
         .iter()

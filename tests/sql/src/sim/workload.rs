@@ -3,12 +3,14 @@
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
+use sql_catalog::mutant::Mutant as Catalog;
 use sql_exec::mutant::Mutant as Exec;
 use sql_schema::mutant::Mutant as Schema;
+use sql_session::mutant::Mutant as Session;
 use sql_txn::mutant::Mutant as Txn;
 
-use super::Bug;
 use super::tickets::SERIES;
+use super::{Bug, catalog, temporary};
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -43,8 +45,6 @@ pub const CONTENTS: &[&str] = &[
 pub const TICKET: &str = "SELECT nextval('tickets')";
 /// How those begin that set it. The value follows.
 pub const SET_TICKET: &str = "SELECT setval('tickets', ";
-/// It concerns only its session, so the serial execution leaves it out.
-pub const TEMPORARY: &str = "CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT 1";
 
 // In these, a semicolon separates the requests of a transaction, and `$a`, `$b` and `$c` are small random numbers.
 // `$s` is the start of a new series of tickets.
@@ -100,7 +100,7 @@ const SCHEMA: &[&str] = &[
     "BEGIN; ALTER TABLE extra DROP CONSTRAINT IF EXISTS low; ALTER TABLE extra ADD CONSTRAINT low CHECK (n < 3); COMMIT",
     "BEGIN; ALTER TABLE extra DROP CONSTRAINT IF EXISTS known; \
      ALTER TABLE extra ADD CONSTRAINT known FOREIGN KEY (n) REFERENCES accounts; COMMIT",
-    TEMPORARY,
+    "CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT 1",
 ];
 
 /// What schema changes can disturb.
@@ -247,6 +247,40 @@ const SETVALS: &[&str] = &[
     "BEGIN; SELECT setval('tickets', $s); SELECT nextval('tickets'); ROLLBACK",
 ];
 
+/// Schema changes that meet each other now and then, but not the accounts. And what depends on their names.
+const UNRELATED: &[&str] = &[
+    "CREATE TABLE side_$a (id int PRIMARY KEY)",
+    "CREATE TABLE side_$a AS SELECT id FROM accounts WHERE id = $b",
+    "DROP TABLE side_$a",
+    "DROP TABLE side_$a CASCADE",
+    "ALTER TABLE side_$a RENAME TO side_$b",
+    "BEGIN; CREATE VIEW over_$a AS SELECT id FROM side_$b; SELECT id FROM over_$a ORDER BY id; COMMIT",
+    "INSERT INTO side_$a VALUES ($b)",
+    "SELECT id FROM side_$a ORDER BY id",
+    "SELECT to_regclass('side_' || id) FROM accounts WHERE id >= 0 ORDER BY id",
+    "BEGIN; SELECT relname FROM pg_class WHERE relname ~ '^(side|over)_.$' ORDER BY 1; \
+     INSERT INTO extra VALUES ($b, $c) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1; COMMIT",
+];
+
+/// Temporary objects, of which some hide a permanent table or depend on it.
+const TEMPORARY: &[&str] = &[
+    "CREATE TEMP TABLE IF NOT EXISTS scratch (id int PRIMARY KEY, n int)",
+    "CREATE TEMP TABLE IF NOT EXISTS scratch (id int PRIMARY KEY, n int);INSERT INTO scratch VALUES ($a, $b), (4, 4)",
+    "INSERT INTO scratch VALUES ($a, $b)",
+    "SELECT * FROM scratch ORDER BY id",
+    "SELECT * FROM scratch ORDER BY id",
+    "CREATE UNIQUE INDEX by_n ON scratch (n)",
+    "BEGIN; SAVEPOINT s; DROP TABLE IF EXISTS scratch; ROLLBACK TO s; \
+     CREATE TEMP TABLE brief ON COMMIT DROP AS SELECT id FROM extra; SELECT count(*) FROM brief; COMMIT",
+    "CREATE TEMP TABLE extra (id int PRIMARY KEY, n int);UPDATE accounts SET balance = $b WHERE id = $a",
+    "INSERT INTO extra VALUES ($a, $b) ON CONFLICT (id) DO UPDATE SET n = extra.n + 1 RETURNING n",
+    "CREATE OR REPLACE TEMP VIEW seen AS SELECT id FROM public.extra",
+    "SELECT id FROM seen ORDER BY id",
+    "DROP TABLE public.extra CASCADE;CREATE TABLE public.extra (id int PRIMARY KEY, n int)",
+    "DISCARD TEMP",
+    "CALL kv_check()",
+];
+
 /// The kinds of transactions of each run, in turn. A narrow mix meets its own rare cases sooner.
 const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS],
@@ -263,6 +297,8 @@ const MIXES: &[&[&[&str]]] = &[
     &[LOADS],
     &[TICKETS, TICKETS, SETVALS],
     &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE, VIEWS, LOADS],
+    &[UNRELATED, UNRELATED, TRANSFERS],
+    &[TEMPORARY],
 ];
 
 /// Returns the seeds with which to look for a bug. For a rare one, these are only those whose mix can show it.
@@ -270,7 +306,9 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
     let needs_probes = matches!(bug, Bug::Txn(Txn::SharesEarlierProbe | Txn::SnapshotPrecedesRead));
     let kind = match bug {
         _ if needs_probes => Some(AUDITS),
-        Bug::Txn(Txn::ChunkIsAppliedTwice | Txn::AbortedCommitIsDecided) => Some(LARGE),
+        Bug::Txn(Txn::ChunkIsAppliedTwice | Txn::AbortedCommitIsDecided | Txn::RebaseIgnoresLock) => {
+            Some(LARGE)
+        }
         Bug::Exec(Exec::DeleteRemovesEntryOfOtherRow) => Some(DUPLICATES),
         Bug::Exec(Exec::WriterIgnoresPendingCheck) => Some(VALIDATIONS),
         Bug::Exec(Exec::ParentIgnoresPendingKey) => Some(VALIDATIONS),
@@ -296,6 +334,20 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Txn(Txn::ParentIsNotTested) => Some(INSERTS),
         Bug::Schema(Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent) => Some(VIEWS),
         Bug::Schema(Schema::BuildIgnoresViolation) => Some(VALIDATIONS),
+        Bug::Catalog(Catalog::MissIsNotNoted | Catalog::WalkIsNotNoted)
+        | Bug::Session(Session::PlanAddsNoFootprint)
+        | Bug::Txn(
+            Txn::RebasedSchemaChangeChecksOnlyWrites
+            | Txn::LateLookupIsNotChecked
+            | Txn::ResentCommitTakesNoClaim,
+        ) => Some(UNRELATED),
+        Bug::Schema(Schema::TemporaryIgnoresDrop)
+        | Bug::Txn(
+            Txn::TemporaryRecordIsNotRead
+            | Txn::TemporaryWriteIsNotTested
+            | Txn::UnknownTemporaryChangeIsForgotten
+            | Txn::RepairIgnoresTemporaryTables,
+        ) => Some(TEMPORARY),
         _ => None,
     };
     let seeds = (0..u64::MAX).filter(move |seed| kind.is_none_or(|kind| mix(*seed)[0] == kind));
@@ -310,6 +362,13 @@ pub fn abandons_changes(seed: u64) -> bool {
 /// Returns whether a run is about counters.
 pub fn is_about_counters(seed: u64) -> bool {
     mix(seed)[0] == TICKETS
+}
+
+/// Returns the schedule that follows a run, if its mix has any. They take turns.
+pub fn schedule(seed: u64) -> Option<fn()> {
+    let all = [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES)];
+    let (_, schedules) = all.into_iter().find(|(kind, _)| mix(seed)[0] == *kind)?;
+    Some(schedules[(seed / MIXES.len() as u64 % schedules.len() as u64) as usize])
 }
 
 fn mix(seed: u64) -> &'static [&'static [&'static str]] {

@@ -25,7 +25,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         initially_deferred: YES_OR_NO = yes_or_no(constraint.deferral() == Deferral::InitiallyDeferred),
         enforced: YES_OR_NO = "YES",
         nulls_distinct: YES_OR_NO = matches!(constraint.rule, Rule::Unique(_)).then_some("YES"),
-    }),
+    })
+    .named_by(&["constraint_name", "table_name"]),
     table!("check_constraints", 13381, |scope| for (constraint, clause) in constraints(scope).filter_map(|it| {
         match it.rule {
             Rule::Check(check) => Some((it, scope.catalog.shorten(&check.expression, scope.lookup().path))),
@@ -37,7 +38,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         constraint_schema: NAME = scope.schema_name(constraint.table.schema)?,
         constraint_name: NAME = constraint.name(),
         check_clause: VARCHAR = clause,
-    }),
+    })
+    .named_by(&["constraint_name"]),
     table!("referential_constraints", 13459, |scope| for (table, key, parent) in constraints(scope).filter_map(|it| {
         let key = it.foreign_key()?;
         // A unique index is no constraint, so it is not named.
@@ -52,7 +54,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         match_option: VARCHAR = if key.match_full { "FULL" } else { "NONE" },
         update_rule: VARCHAR = spell(key.on_update).1,
         delete_rule: VARCHAR = spell(key.on_delete).1,
-    }),
+    })
+    .named_by(&["constraint_name"]),
     table!("key_column_usage", 13449, |scope| for (constraint, (position, column)) in keys(scope).flat_map(|it| {
         it.columns().into_iter().enumerate().map(move |column| (it, column))
     }) => {
@@ -68,7 +71,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
             let referenced = *key.parent_columns.get(position)?;
             Some(parent_index(scope, key)?.1.columns.iter().position(|it| it.column == referenced)? + 1)
         }),
-    }),
+    })
+    .named_by(&["constraint_name", "table_name"]),
     table!("constraint_column_usage", 13421, |scope| for (constraint, table, column) in constraints(scope).flat_map(|it| {
         let (table, columns) = used(scope, it);
         columns.into_iter().map(move |column| (it, table, column))
@@ -80,7 +84,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         constraint_catalog: NAME = scope.database(),
         constraint_schema: NAME = scope.schema_name(constraint.table.schema)?,
         constraint_name: NAME = constraint.name(),
-    }),
+    })
+    .named_by(&["constraint_name"]),
     table!("constraint_table_usage", 13426, |scope| for (constraint, table) in keys(scope).map(|it| (it, used(scope, it).0)) => {
         table_catalog: NAME = scope.database(),
         table_schema: NAME = scope.schema_name(table.schema)?,
@@ -88,7 +93,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         constraint_catalog: NAME = scope.database(),
         constraint_schema: NAME = scope.schema_name(constraint.table.schema)?,
         constraint_name: NAME = constraint.name(),
-    }),
+    })
+    .named_by(&["constraint_name"]),
 ];
 
 fn constraints(scope: Scope<'_>) -> impl Iterator<Item = Constraint<'_>> {

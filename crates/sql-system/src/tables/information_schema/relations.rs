@@ -17,7 +17,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         default_character_set_schema: NAME = NULL,
         default_character_set_name: NAME = NULL,
         sql_path: VARCHAR = NULL,
-    }),
+    })
+    .named_by(&["schema_name"]),
     table!("tables", 13545, |scope| for table in tables(scope) => {
         table_catalog: NAME = scope.database(),
         table_schema: NAME = scope.schema_name(table.schema)?,
@@ -35,7 +36,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         is_insertable_into: YES_OR_NO = yes_or_no(table.table().is_some()),
         is_typed: YES_OR_NO = "NO",
         commit_action: VARCHAR = NULL,
-    }),
+    })
+    .named_by(&["table_name"]),
     table!("views", 13603, |scope| for view in tables(scope).filter(|it| it.kind() == 'v') => {
         table_catalog: NAME = scope.database(),
         table_schema: NAME = scope.schema_name(view.schema)?,
@@ -47,7 +49,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         is_trigger_updatable: YES_OR_NO = "NO",
         is_trigger_deletable: YES_OR_NO = "NO",
         is_trigger_insertable_into: YES_OR_NO = "NO",
-    }),
+    })
+    .named_by(&["table_name"]),
     table!("columns", 13416, |scope| for (table, column, identity) in columns(scope) => {
         table_catalog: NAME = scope.database(),
         table_schema: NAME = scope.schema_name(table.schema)?,
@@ -96,7 +99,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         is_generated: VARCHAR = "NEVER",
         generation_expression: VARCHAR = NULL,
         is_updatable: YES_OR_NO = yes_or_no(table.table().is_some()),
-    }),
+    })
+    .named_by(&["table_name"]),
     table!("sequences", 13506, |scope| for sequence in objects!(scope, Sequence).filter(|sequence| {
         is_listed(scope, sequence.schema) && !is_identity(scope.catalog, sequence)
     }) => {
@@ -112,7 +116,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         maximum_value: VARCHAR = sequence.max.to_string(),
         increment: VARCHAR = sequence.increment.to_string(),
         cycle_option: YES_OR_NO = yes_or_no(sequence.cycle),
-    }),
+    })
+    .named_by(&["sequence_name"]),
 ];
 
 /// Returns the tables and views.

@@ -67,7 +67,9 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         conexclop: [OID] = NULL,
         conbin: TEXT = match constraint.rule { Rule::Check(check) => Some(&check.expression), _ => None },
     })
-    .keyed_by(&["oid", "conrelid"]),
+    .keyed_by(&["oid", "conrelid"])
+    .named_by(&["conname"])
+    .referring_by(&["confrelid"]),
 ];
 
 fn key_types(table: &Table, index: &Index) -> impl Iterator<Item = Type> {

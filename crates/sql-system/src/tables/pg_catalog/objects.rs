@@ -16,7 +16,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         nspowner: OID = role::owner(scope.catalog, schema.id),
         nspacl: [TEXT] = role::acl(scope.environment, schema.id),
     })
-    .keyed_by(&["oid"]),
+    .keyed_by(&["oid"])
+    .named_by(&["nspname"]),
     table!("pg_description", 2609, |scope| for Description { object, text } in Description::all(scope) => {
         objoid: OID = object.id,
         classoid: OID = object.class,
@@ -33,7 +34,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         refobjsubid: INT4 = needed.column,
         deptype: CHAR = kind,
     })
-    .keyed_by(&["objid"]),
+    .keyed_by(&["objid"])
+    .referring_by(&["refobjid"]),
 ];
 
 /// An object of any kind, or a column of a relation.

@@ -46,7 +46,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         reloptions: [TEXT] = Some(relation.options().to_vec()).filter(|options| !options.is_empty()),
         relpartbound: TEXT = NULL,
     })
-    .keyed_by(&["oid"]),
+    .keyed_by(&["oid"])
+    .named_by(&["relname"]),
     table!("pg_attribute", 1249, |scope| for (relation, column, is_dropped) in Relation::all(scope).flat_map(columns) => {
         attrelid: OID = relation.id,
         attname: NAME = match is_dropped {

@@ -98,7 +98,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         lanvalidator: OID = 0,
         lanacl: [TEXT] = NULL,
     }),
-    table!("pg_proc", 1255, |scope| for (it, body) in PROCEDURES.iter().filter(|it| scope.includes(it.id)).map(|it| {
+    table!("pg_proc", 1255, |scope| for (it, body) in PROCEDURES.iter().filter(|it| scope.includes(it.id, it.name)).map(|it| {
         (it, it.function.map(|function| function.body))
     }) => {
         oid: OID = it.id,

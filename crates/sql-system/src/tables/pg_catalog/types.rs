@@ -53,7 +53,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         typdefault: TEXT = NULL,
         typacl: [TEXT] = NULL,
     })
-    .keyed_by(&["oid"]),
+    .keyed_by(&["oid"])
+    .named_by(&["typname"]),
     table!("pg_enum", 3501, |scope| for (id, (ty, label)) in (sql_catalog::FIRST_USER_OID..).zip(
         objects!(scope, Enum).flat_map(|ty| ty.labels.iter().map(move |label| (ty, label)))
     ) => {
@@ -105,8 +106,8 @@ impl Entry {
         let entry = |schema, name, ty: Type| Self { id: ty.oid(), schema, name, ty, is_row: false };
         let built_in = Type::built_in()
             .flat_map(|ty| std::iter::once(ty).chain(has_array(ty).then(|| ty.array())))
-            .filter(move |ty| scope.includes(ty.oid()))
-            .map(move |ty| entry(PG_CATALOG, ty.name(&NoNames), ty));
+            .map(move |ty| entry(PG_CATALOG, ty.name(&NoNames), ty))
+            .filter(move |entry| scope.includes(entry.id, &entry.name));
         let enums = objects!(scope, Enum).flat_map(move |it| {
             let ty = Type::of(Scalar::Enum(it.id));
             let array_name = format!("_{}", name::clip(&it.name, name::MAX_BYTES - 1));

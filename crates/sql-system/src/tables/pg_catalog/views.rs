@@ -14,13 +14,15 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         hasrules: BOOL = false,
         hastriggers: BOOL = table.has_triggers(),
         rowsecurity: BOOL = false,
-    }),
+    })
+    .named_by(&["tablename"]),
     table!("pg_views", 12028, |scope| for view in Relation::all(scope).filter(|it| it.kind() == 'v') => {
         schemaname: NAME = scope.schema_name(view.schema)?,
         viewname: NAME = view.name,
         viewowner: NAME = role::owner_name(scope.environment, view.id),
         definition: TEXT = match view.source { Source::View(view) => Some(view_definition(view)), _ => None },
-    }),
+    })
+    .named_by(&["viewname"]),
     table!("pg_matviews", 12038, |scope| for view in objects!(scope, View).filter(|it| it.table.is_some()) => {
         schemaname: NAME = scope.schema_name(view.schema)?,
         matviewname: NAME = &view.name,
@@ -29,14 +31,16 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         hasindexes: BOOL = false,
         ispopulated: BOOL = true,
         definition: TEXT = view_definition(view),
-    }),
+    })
+    .named_by(&["matviewname"]),
     table!("pg_indexes", 12043, |scope| for (table, index) in scope.tables().flat_map(indexes) => {
         schemaname: NAME = scope.schema_name(table.schema)?,
         tablename: NAME = &table.name,
         indexname: NAME = &index.name,
         tablespace: NAME = NULL,
         indexdef: TEXT = index_definition(scope.lookup(), table, index, false),
-    }),
+    })
+    .named_by(&["indexname", "tablename"]),
     table!("pg_sequences", 12048, |scope| for sequence in objects!(scope, Sequence) => {
         schemaname: NAME = scope.schema_name(sequence.schema)?,
         sequencename: NAME = &sequence.name,
@@ -50,5 +54,6 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         cache_size: INT8 = sequence.cache,
         // The value is not in the catalog. PostgreSQL also has NULL for users who may not read it.
         last_value: INT8 = NULL,
-    }),
+    })
+    .named_by(&["sequencename"]),
 ];

@@ -10,6 +10,7 @@ use sql_types::row::{self, Cell};
 use sql_types::{NoNames, Oid, Result, Scalar, Type, Value, key};
 
 use crate::database::{Database, Series, number_in};
+use crate::mutant::{Mutant, planted};
 use crate::{Page, Span};
 
 /// A survey looks for the first half of the values that a sequence has left: at least and at most this many. A value that
@@ -20,9 +21,6 @@ const MAX_LABELS: usize = 1000;
 /// How often a page is asked for, and the pause in between.
 const PAGE_TRIES: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(200);
-
-/// The ids of the sequences that columns own, by the ids of the table and of the column.
-type Owned = BTreeMap<(Oid, ColumnId), Vec<Oid>>;
 
 /// What has been found so far.
 pub(crate) struct Survey {
@@ -75,18 +73,25 @@ impl Survey {
     pub async fn read_keys(&mut self) -> Result<()> {
         let (mut ids, mut doomed) = (self.catalog.highest_id(), BTreeSet::new());
         let mut loads = Vec::new();
-        for prefix in [keys::SEQUENCES, keys::LOADS, keys::JOBS] {
+        for prefix in [keys::SEQUENCES, keys::LOADS, keys::JOBS, keys::SESSIONS] {
             let mut rest = Some(Span::prefix(prefix));
             while let Some(span) = rest {
                 let page = self.page(span, false, usize::MAX).await?;
                 for (key, _) in page.rows {
                     let tail = key.slice(prefix.len()..);
-                    let named =
-                        if prefix == keys::JOBS { tail.strip_prefix(keys::TABLES) } else { Some(&*tail) };
+                    let named = match prefix {
+                        keys::JOBS => tail.strip_prefix(keys::TABLES),
+                        keys::SESSIONS => key.get(keys::session(0, 0).len()..),
+                        _ => Some(&*tail),
+                    };
                     let named = ids_in(named.unwrap_or_default());
                     match (prefix, &named[..]) {
                         (keys::LOADS, &[table, start, end]) => loads.push((table, start..end)),
                         (keys::JOBS, _) => _ = doomed.insert(tail.to_vec()),
+                        // Only its session knows the indexes of a temporary table. All its keys go when the session ends.
+                        (keys::SESSIONS, &[table]) if !planted(Mutant::RepairIgnoresTemporaryTables) => {
+                            doomed.insert(keys::table_prefix(table));
+                        }
                         _ => {}
                     }
                     // The end of a load's storages is not one of them.
@@ -124,30 +129,26 @@ impl Survey {
     /// Reads the rows of some tables, or of all. Unless it `is_thorough`, it reads a table whole only if that has an enum,
     /// or a column that a sequence fills and that does not begin the primary key. So it may miss unknown columns.
     pub async fn read_tables(&mut self, only: Option<&[Oid]>, is_thorough: bool) -> Result<()> {
-        let (catalog, mut owned) = (self.catalog.clone(), Owned::new());
-        for object in catalog.objects() {
-            if let Object::Sequence(sequence) = object
-                && let Some(owner) = sequence.owner
-            {
-                owned.entry(owner).or_default().push(sequence.id);
+        let catalog = self.catalog.clone();
+        let objects = match only {
+            Some(ids) => {
+                Vec::from_iter(BTreeSet::from_iter(ids).into_iter().filter_map(|id| catalog.object(*id)))
             }
-        }
-        let objects = Vec::from_iter(catalog.objects());
+            None => Vec::from_iter(catalog.objects()),
+        };
         for object in objects {
-            if let Object::Table(table) = object
-                && only.is_none_or(|only| only.contains(&table.id))
-            {
-                self.read_table(table, &owned, is_thorough).await?;
+            if let Object::Table(table) = object {
+                self.read_table(table, is_thorough).await?;
             }
         }
         Ok(())
     }
 
-    async fn read_table(&mut self, table: &Table, owned: &Owned, is_thorough: bool) -> Result<()> {
+    async fn read_table(&mut self, table: &Table, is_thorough: bool) -> Result<()> {
         let catalog = self.catalog.clone();
         let mut filled = Vec::new();
         for column in &table.columns {
-            for sequence in sequences_of(&catalog, column, owned.get(&(table.id, column.id))) {
+            for sequence in sequences_of(&catalog, table.id, column) {
                 self.add_sequence(sequence, column.ty).await?;
                 filled.push((column.id, sequence.id));
             }
@@ -278,14 +279,14 @@ fn ids_in(bytes: &[u8]) -> Vec<Oid> {
 }
 
 /// Returns the sequences that an integer column owns or has in its default, except for those that cycle.
-fn sequences_of<'c>(catalog: &'c Catalog, column: &Column, owned: Option<&Vec<Oid>>) -> Vec<&'c Sequence> {
+fn sequences_of<'c>(catalog: &'c Catalog, table: Oid, column: &Column) -> Vec<&'c Sequence> {
     let mut ids = match &column.default {
         _ if Sequence::bounds(column.ty).is_none() => return Vec::new(),
         Some(ColumnDefault::Sequence(id) | ColumnDefault::Identity(_, id)) => vec![*id],
         Some(ColumnDefault::Expression(text)) => catalog.mentioned(text),
         None => Vec::new(),
     };
-    ids.extend(owned.into_iter().flatten());
+    ids.extend(catalog.sequences_of(table).filter(|it| it.owner == Some((table, column.id))).map(|it| it.id));
     ids.into_iter()
         .filter_map(|id| catalog.sequence(id).ok())
         .filter(|it| !it.cycle)
