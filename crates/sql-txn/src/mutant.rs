@@ -90,6 +90,8 @@ mutants::mutants! {
     RebaseIgnoresLock,
     /// A commit that schema changes keep overtaking does not make them wait.
     ResentCommitTakesNoClaim,
+    /// A write of a sequence that a schema change has overtaken depends on the whole catalog again.
+    RejectedDrawTestsVersion,
     /// A session uses its temporary objects whatever its record says.
     TemporaryRecordIsNotRead,
     /// A commit that uses temporary objects does not test the record of its session.

@@ -204,9 +204,9 @@ impl Database {
     async fn round(&self, counter: &Counter, state: &mut State, source: Source, count: usize) -> Result<()> {
         let series = source.series;
         state.is_in_use = true;
-        let mut guess = state.guess();
+        let (mut guess, mut was_rejected) = (state.guess(), false);
         for _ in 0..TRIES {
-            let (stored, version) = self.guess_or_read(source, guess.take()).await?;
+            let (stored, guard) = self.guess_or_read(source, guess.take(), was_rejected).await?;
             let last = state.position(stored);
             state.solo_draws =
                 if state.block.is_some() { state.solo_draws.saturating_add(count as i64) } else { 0 };
@@ -235,7 +235,7 @@ impl Database {
             let reserved = series.skip(Some(last), prefetched).unwrap_or(last);
             // The write may be applied even if no answer comes, and may lower the key below the prefetched values.
             state.block = None;
-            match self.swap_counter(source, stored, reserved, version).await? {
+            match self.swap_counter(source, stored, reserved, guard).await? {
                 Swap::Applied(written) => {
                     state.block = Some(Block { series, last, prefetched, written });
                     counter.hand_out(all, written);
@@ -246,7 +246,7 @@ impl Database {
                     guess = Some(Stored { last: value.as_deref().map(decode_number).transpose()?, written });
                 }
                 // The catalog has changed, and a read brings the new one.
-                Swap::Rejected => {}
+                Swap::Rejected => was_rejected = true,
             }
         }
         Err(conflict())
@@ -303,32 +303,58 @@ impl Database {
         lock(&self.0.sequences).entry(source.storage).or_default().clone()
     }
 
-    /// Returns what the key holds and the version of the catalog. A guess will do if a write follows, which tests both.
-    async fn guess_or_read(&self, source: Source, guess: Option<Stored>) -> Result<(Stored, u64)> {
+    /// Returns what the key holds, and the guard for writing it. A guess will do if a write follows, which tests both.
+    async fn guess_or_read(
+        &self,
+        source: Source,
+        guess: Option<Stored>,
+        was_rejected: bool,
+    ) -> Result<(Stored, Condition)> {
         let catalog = self.catalogs().cached();
         // No write follows once the sequence has ended, but `setval` may have turned it back.
         let has_values = |guess: &Stored| source.series.run_after(guess.last, 1).is_some();
         if let Some(guess) = guess.filter(|guess| has_values(guess) && source.is_in(&catalog)) {
-            return Ok((guess, catalog.version()));
+            return Ok((guess, self.catalogs().still(catalog.version())));
         }
-        let (read, version) = self.read_for(source, keys::sequence(source.storage)).await?;
-        Ok((Stored::of(&read)?, version))
+        let (read, guard) = self.read_for(source, keys::sequence(source.storage), was_rejected).await?;
+        Ok((Stored::of(&read)?, guard))
     }
 
-    /// Reads a key and the version of the catalog. Fails with a conflict if the sequence has been altered or dropped.
-    pub(super) async fn read_for(&self, source: Source, key: Bytes) -> Result<(Read, u64)> {
+    /// Reads a key, and returns that with a *guard*: a condition under which the sequence is still defined as it was. Fails
+    /// with a conflict if the sequence has been altered or dropped.
+    pub(super) async fn read_for(
+        &self,
+        source: Source,
+        key: Bytes,
+        was_rejected: bool,
+    ) -> Result<(Read, Condition)> {
         let (picked, read) = (self.catalogs().cached(), self.store().get(key, None));
         let (read, _) = self.catalogs().first_read(picked.version(), read, |read| read.moment).await?;
         let catalog = self.catalogs().at(read.moment.timestamp, picked.version()).await?.unwrap_or(picked);
-        if source.is_in(&catalog) { Ok((read, catalog.version())) } else { Err(conflict()) }
+        if !source.is_in(&catalog) {
+            return Err(conflict());
+        }
+        if !was_rejected || planted(Mutant::RejectedDrawTestsVersion) {
+            return Ok((read, self.catalogs().still(catalog.version())));
+        }
+        // The descriptor lies in another range, but unlike the version it stays the same through other schema changes.
+        let descriptor = keys::descriptor(source.id);
+        let written = self.store().get(descriptor.clone(), Some(read.moment.timestamp)).await?.written;
+        Ok((read, Condition::Written(descriptor, written)))
     }
 
-    /// Writes the key, if it is still as `stored` and the catalog still has this version.
-    async fn swap_counter(&self, source: Source, stored: Stored, value: i64, version: u64) -> Result<Swap> {
+    /// Writes the key, if it is still as `stored` and the guard holds.
+    async fn swap_counter(
+        &self,
+        source: Source,
+        stored: Stored,
+        value: i64,
+        guard: Condition,
+    ) -> Result<Swap> {
         let key = keys::sequence(source.storage);
         let is_same = Condition::Written(key.clone(), stored.written);
         let is_same = (!planted(Mutant::SequenceIsWrittenBlindly)).then_some(is_same);
-        let conditions = is_same.into_iter().chain([self.catalogs().still(version)]).collect();
+        let conditions = is_same.into_iter().chain([guard]).collect();
         let changes = vec![(key, Some(encode_number(value)))];
         self.store().compare_and_swap(Write { conditions, changes, ..Write::default() }).await
     }

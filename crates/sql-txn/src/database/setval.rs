@@ -44,9 +44,9 @@ impl Database {
         let (counter, record) = (keys::sequence(source.storage), keys::setval(source.storage));
         let changes =
             [(counter, Some(encode_number(setting.last))), (record.clone(), Some(setting.record()))];
-        for _ in 0..TRIES {
-            let (read, version) = self.read_for(source, record.clone()).await?;
-            let mut conditions = vec![self.catalogs().still(version)];
+        for tries in 0..TRIES {
+            let (read, guard) = self.read_for(source, record.clone(), tries > 0).await?;
+            let mut conditions = vec![guard];
             if !planted(Mutant::LateSetvalIsApplied) {
                 conditions.push(Condition::Written(record.clone(), read.written));
             }

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select;
+use futures_util::future::{Either, select};
 use sql_session::Gateway;
 use sql_txn::Database;
 use sql_types::Budget;
@@ -114,20 +114,23 @@ fn stream_of_changes_starves_no_commit() {
         rows(&mut far, "TABLE t").await;
         cluster.state().replays = 0;
         cluster.state().version_claims = Some([].into());
+        let end = cluster.clock.now() + Duration::from_secs(6);
         let stream = async {
-            while cluster.state().replays == 0 {
+            while cluster.clock.now() < end && cluster.state().replays == 0 {
                 rows(&mut a, "CREATE TABLE other ()").await;
                 rows(&mut a, "DROP TABLE other").await;
             }
         };
         let statements = async {
-            for statement in
-                ["UPDATE t SET n = 2", "INSERT INTO t VALUES (7, 7)", "CREATE TABLE copy AS TABLE t"]
-            {
+            for statement in [
+                "UPDATE t SET n = setval('t_id_seq', 5)",
+                "INSERT INTO t (n) VALUES (7)",
+                "CREATE TABLE copy AS TABLE t",
+            ] {
                 rows(&mut far, statement).await;
             }
         };
-        select(pin!(stream), pin!(statements)).await;
+        assert!(matches!(select(pin!(stream), pin!(statements)).await, Either::Right(_)), "it is starved");
         assert_eq!(cluster.state().replays, 0);
     });
 }

@@ -450,7 +450,10 @@ impl Store for Link {
     }
 
     fn release(&self, priority: Priority, _: Vec<Bytes>) {
-        self.cluster.state().end_claim(Some(priority));
+        // A check that has failed may have poisoned the state, and its transactions release their claims as it unwinds.
+        if !std::thread::panicking() {
+            self.cluster.state().end_claim(Some(priority));
+        }
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {

@@ -339,7 +339,8 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         | Bug::Txn(
             Txn::RebasedSchemaChangeChecksOnlyWrites
             | Txn::LateLookupIsNotChecked
-            | Txn::ResentCommitTakesNoClaim,
+            | Txn::ResentCommitTakesNoClaim
+            | Txn::RejectedDrawTestsVersion,
         ) => Some(UNRELATED),
         Bug::Schema(Schema::TemporaryIgnoresDrop)
         | Bug::Txn(
