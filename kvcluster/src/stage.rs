@@ -78,10 +78,11 @@ pub struct Stage {
     /// The transaction.
     pub owner: Owner,
     /// A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
+    /// Stage a higher one only once you know that no decision for a lower one was applied, or still can be.
     pub attempt: u32,
     /// The timestamp at which the keys were read.
     pub since: u64,
-    /// Whether its puts may use a part of the disk reserve, because the transaction frees more than it stores.
+    /// Whether its puts and locks may use a part of the disk reserve, because the transaction frees more than it stores.
     pub frees_space: bool,
     /// The keys or spans.
     pub locks: Locks,

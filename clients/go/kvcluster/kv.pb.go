@@ -3662,7 +3662,8 @@ func (*RaiseBarrierResponse) Descriptor() ([]byte, []int) {
 //
 //   - While the record has the version `opened`, the owner is open.
 //   - A later version commits the owner at that timestamp. The first four bytes of the value, big-endian, name the attempt
-//     whose changes count. A shorter value commits nothing. This Write must test for the version `opened`.
+//     whose changes count. A shorter value commits nothing. This Write must test for the version `opened`, and
+//     put the record without a TTL.
 //   - Without a record, the owner is aborted. So delete a committed record only after Kv.Resolve has confirmed every span
 //     in which it has staged changes, and do not put it again.
 type LockOwner struct {
@@ -3853,10 +3854,11 @@ type StageRequest struct {
 	// The owner. Required.
 	Owner *LockOwner `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
 	// A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
+	// Stage a higher one only once you know that no decision for a lower one was applied, or still can be.
 	Attempt uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// The timestamp at which the keys were read, for CHECK_UNCHANGED.
 	Since uint64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
-	// As in a WriteRequest. A request without puts does not need this.
+	// As in a WriteRequest. A request that only deletes does not need this.
 	FreesSpace bool `protobuf:"varint,4,opt,name=frees_space,json=freesSpace,proto3" json:"frees_space,omitempty"`
 	// The keys, in ascending order. As many as a write may have operations.
 	Keys []*StagedKey `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`

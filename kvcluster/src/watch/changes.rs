@@ -9,7 +9,7 @@ use proto::v1::{self, WatchResponse};
 use crate::error::Error;
 use crate::response::ttl;
 
-/// The limit for the events that wait for a checkpoint. They are those of one transaction, which is far smaller.
+/// The limit for the events that wait for a checkpoint. They are those of one transaction, and only SQL has larger ones.
 const MAX_HELD_BYTES: usize = 1 << 30;
 
 /// A put or a delete. The expiry of a lease is a delete.

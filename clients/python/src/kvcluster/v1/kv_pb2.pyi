@@ -1742,7 +1742,8 @@ class LockOwner(_message.Message):
 
     - While the record has the version `opened`, the owner is open.
     - A later version commits the owner at that timestamp. The first four bytes of the value, big-endian, name the attempt
-      whose changes count. A shorter value commits nothing. This Write must test for the version `opened`.
+      whose changes count. A shorter value commits nothing. This Write must test for the version `opened`, and
+      put the record without a TTL.
     - Without a record, the owner is aborted. So delete a committed record only after Kv.Resolve has confirmed every span
       in which it has staged changes, and do not put it again.
     """
@@ -1901,11 +1902,13 @@ class StageRequest(_message.Message):
     SPANS_FIELD_NUMBER: _builtins.int
     KEYSPACE_FIELD_NUMBER: _builtins.int
     attempt: _builtins.int
-    """A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is."""
+    """A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
+    Stage a higher one only once you know that no decision for a lower one was applied, or still can be.
+    """
     since: _builtins.int
     """The timestamp at which the keys were read, for CHECK_UNCHANGED."""
     frees_space: _builtins.bool
-    """As in a WriteRequest. A request without puts does not need this."""
+    """As in a WriteRequest. A request that only deletes does not need this."""
     keyspace: _builtins.str
     """Reserved. Must be empty."""
     @_builtins.property

@@ -21,7 +21,7 @@ const MAX_HOLDERS: usize = 256;
 const MAX_STAGED_SPANS: usize = 1_024;
 /// The limits for the spans that all attempts of an owner have locked in one range: their number, and their bytes.
 const MAX_HELD_SPANS: (usize, usize) = (4 * MAX_STAGED_SPANS, 8 << 20);
-/// Beyond this many bytes of spans in a range, further owners have to wait.
+/// Beyond this many bytes of spans in a range, all owners but the oldest have to wait.
 const MAX_SPAN_BYTES: usize = 32 << 20;
 const FULL: RequestError =
     RequestError::Busy { what: "too many staged locks are in this range", delay_millis: 500 };
@@ -188,7 +188,8 @@ impl<E: Engine> Evaluator<'_, E> {
         let (bounds, mut taken, mut bytes) = (self.state.descriptor().bounds(), Taken::default(), 0);
         let mut held = holder.map(|holder| holder.spans.clone()).unwrap_or_default();
         let of_all: usize = self.overlay.holders().iter().map(|holder| holder.spans.bytes()).sum();
-        if held.is_empty() && of_all >= MAX_SPAN_BYTES {
+        let oldest = self.overlay.holders().iter().find(|holder| !holder.spans.is_empty());
+        if of_all >= MAX_SPAN_BYTES && oldest.is_some_and(|oldest| oldest.owner != stage.owner) {
             return Err(FULL.into());
         }
         for span in &stage.spans {

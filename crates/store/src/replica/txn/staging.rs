@@ -5,7 +5,7 @@ use keys::Bounds;
 use storage::engine::Engine;
 
 use crate::command::effects::Body;
-use crate::command::intent::{LockOwner, Stage, Verdict};
+use crate::command::intent::{Intent, LockOwner, Stage, Verdict};
 use crate::command::request::{Call, Request, Response, Token, VERSION_BYTES};
 use crate::command::transaction::Priority;
 use crate::mutant::{Mutant, planted};
@@ -96,7 +96,7 @@ impl Replica {
         self.transactions().into_iter().for_each(|own| own.release(stage.priority(token)));
         let staged = self.evaluate(context, |evaluator, clock| evaluator.stage(stage, clock))?;
         Ok(staged.and_then(|(proposal, response)| {
-            let bytes = put_bytes(&proposal.effects.body);
+            let bytes = space_of(&proposal.effects.body);
             if bytes > 0 && !planted(Mutant::StageIgnoresReserve) {
                 self.take_space(context, stage.frees_space.then_some(bytes))?;
             }
@@ -138,9 +138,14 @@ impl Replica {
     }
 }
 
-/// Returns the space that the staged puts of an entry need. Each is stored twice, and resolving it is never refused.
-fn put_bytes(body: &Body) -> usize {
+/// Returns the space that the intents of an entry need, apart from deletes. A put is stored twice, and resolving it is
+/// never refused.
+fn space_of(body: &Body) -> usize {
     let Body::Stage(staged) = body else { return 0 };
-    let puts = staged.intents.iter().filter_map(|new| Some(new.key.len() + new.intent.value()?.len()));
-    puts.map(|bytes| 2 * (bytes + VERSION_BYTES)).sum()
+    let intents = staged.intents.iter().map(|new| match &new.intent {
+        Intent::Put(value) => 2 * (new.key.len() + value.len() + VERSION_BYTES),
+        Intent::Lock(_) => new.key.len() + VERSION_BYTES,
+        Intent::Delete => 0,
+    });
+    intents.chain(staged.spans.iter().map(|span| span.start.len() + span.end.len())).sum()
 }
