@@ -58,6 +58,15 @@ pub struct Args {
     /// Stay within this much memory, such as 512MiB. Statements share half of it, and one session gets a quarter
     #[arg(long, value_name = "SIZE", env = "KV_SQL_MEMORY_BYTES", value_parser = memory, default_value = "1GiB")]
     pub memory_bytes: usize,
+    /// Keep sorts, joins and writes that do not fit into memory in this folder [default: /var/tmp]
+    #[arg(long, value_name = "FOLDER", env = "KV_SQL_SCRATCH_DIR", value_hint = ValueHint::DirPath)]
+    pub scratch_dir: Option<PathBuf>,
+    /// Use at most this much space there, such as 20GiB [default: half of what is free at the start]
+    #[arg(long, value_name = "SIZE", env = "KV_SQL_SCRATCH_BYTES", value_parser = size)]
+    pub scratch_bytes: Option<u64>,
+    /// Keep the snapshot of a transaction readable for this long. The nodes keep all old versions meanwhile
+    #[arg(long, value_name = "TIME", env = "KV_SQL_MAX_SNAPSHOT_AGE", value_parser = user_input::duration, default_value = "24h")]
+    pub max_snapshot_age: Duration,
     /// Accept this many clients at once
     #[arg(
         long,
@@ -163,6 +172,13 @@ fn address(text: &str) -> Result<SocketAddr, &'static str> {
 }
 
 fn memory(text: &str) -> Result<usize, String> {
+    match usize::try_from(size(text)?).unwrap_or(usize::MAX) {
+        bytes @ LEAST_MEMORY.. => Ok(bytes),
+        _ => Err(format!("kv-sql needs at least {}MiB", LEAST_MEMORY >> 20)),
+    }
+}
+
+fn size(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let (number, unit) =
         text.split_at(text.find(|letter: char| letter.is_alphabetic()).unwrap_or(text.len()));
@@ -171,16 +187,16 @@ fn memory(text: &str) -> Result<usize, String> {
         "k" => Some(1_000),
         "m" => Some(1_000_000),
         "g" => Some(1_000_000_000),
+        "t" => Some(1_000_000_000_000),
         "ki" => Some(1 << 10),
         "mi" => Some(1 << 20),
         "gi" => Some(1 << 30),
+        "ti" => Some(1 << 40),
         _ => None,
     };
-    match number.trim().parse::<f64>().ok().zip(size).map(|(number, size)| (number * size as f64) as usize) {
-        Some(bytes) if bytes >= LEAST_MEMORY => Ok(bytes),
-        Some(_) => Err(format!("kv-sql needs at least {}MiB", LEAST_MEMORY >> 20)),
-        None => Err("use a number of bytes, or one with a unit, as in 512MiB or 2GiB".to_owned()),
-    }
+    let bytes = number.trim().parse::<f64>().ok().filter(|number| *number >= 0.0).zip(size);
+    let bytes = bytes.map(|(number, size)| (number * size as f64) as u64);
+    bytes.ok_or_else(|| "use a number of bytes, or one with a unit, as in 512MiB or 2GiB".to_owned())
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ const EPOCH_MICROS: i64 = 946_684_800_000_000;
 struct Watch {
     timer: Pin<Box<Sleep>>,
     started: Instant,
+    timeout: Option<Duration>,
     deadline: Option<Instant>,
     /// What [`Client::check_interrupt`] has found.
     interruption: Option<Error>,
@@ -43,6 +44,7 @@ impl Link {
         let watch = Watch {
             timer: Box::pin(sleep(CHECK_PERIOD)),
             started: Instant::now(),
+            timeout: None,
             deadline: None,
             interruption: None,
         };
@@ -84,7 +86,7 @@ impl Client for Link {
     fn start_statement(&self, timeout: Option<Duration>) {
         let (mut watch, now) = (lock(&self.watch), Instant::now());
         (watch.started, watch.deadline) = (now, timeout.map(|timeout| now + timeout));
-        watch.interruption = None;
+        (watch.timeout, watch.interruption) = (timeout, None);
         if let Some(deadline) = watch.deadline.filter(|deadline| *deadline < watch.timer.deadline()) {
             watch.timer.as_mut().reset(deadline);
         }
@@ -92,6 +94,11 @@ impl Client for Link {
 
     fn lift_timeout(&self) {
         lock(&self.watch).deadline = None;
+    }
+
+    fn renew_timeout(&self) {
+        let mut watch = lock(&self.watch);
+        watch.deadline = watch.deadline.and(watch.timeout).map(|timeout| Instant::now() + timeout);
     }
 
     fn is_stopping(&self) -> bool {

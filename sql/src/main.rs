@@ -11,6 +11,7 @@ mod link;
 mod metrics;
 mod reader;
 mod registry;
+mod scratch;
 mod server;
 mod socket;
 mod store;

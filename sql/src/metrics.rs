@@ -15,12 +15,14 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 use sql_catalog::Catalog;
 use sql_session::Event;
+use sql_spill::Scratch;
 use sql_types::Budget;
 use tokio::net::TcpListener;
 
 pub struct Metrics {
     registry: Registry,
     budget: Budget,
+    scratch: Scratch,
     pub ready: Gauge,
     pub connections: Gauge,
     pub request_seconds: Histogram,
@@ -31,7 +33,8 @@ pub struct Metrics {
     memory: Gauge,
     cluster_up: Gauge,
     builds: Gauge,
-    large_commit: Gauge,
+    scratch_bytes: Gauge,
+    pub large_commit: Gauge,
 }
 
 fn add<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
@@ -39,23 +42,26 @@ fn add<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metri
     metric
 }
 
-fn number(value: usize) -> i64 {
+fn number(value: impl TryInto<i64>) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }
 
 impl Metrics {
-    pub fn new(budget: Budget, budget_bytes: usize, connections: usize) -> Self {
+    pub fn new(budget: Budget, scratch: Scratch, connections: usize) -> Self {
         let mut registry = Registry::with_prefix("kvcluster_sql");
         let mut gauge = |name, help| add(&mut registry, name, help, Gauge::default());
         gauge("connections_limit", "Most sessions").set(number(connections));
-        gauge("memory_limit_bytes", "Memory that all sessions may use").set(number(budget_bytes));
-        let [ready, connections, memory, cluster_up, builds, large_commit] = [
+        gauge("memory_limit_bytes", "Memory that all sessions may use").set(number(budget.limit()));
+        gauge("scratch_limit_bytes", "Scratch space that all sessions may use")
+            .set(number(scratch.limits().bytes));
+        let [ready, connections, memory, cluster_up, builds, scratch_bytes, large_commit] = [
             ("ready", "1 if the gateway accepts clients"),
             ("connections", "Open sessions"),
             ("memory_bytes", "Memory that sessions use"),
             ("cluster_up", "1 if the last read of the catalog has succeeded"),
             ("builds", "Indexes, views and constraints that are being built"),
-            ("large_commit", "1 while a large commit locks tables"),
+            ("scratch_bytes", "Scratch space that sessions use"),
+            ("large_commit", "1 while the gateway commits a large transaction"),
         ]
         .map(|(name, help)| gauge(name, help));
         let [commits, rollbacks, replays] = [
@@ -71,6 +77,7 @@ impl Metrics {
         Self {
             registry,
             budget,
+            scratch,
             ready,
             connections,
             request_seconds,
@@ -81,6 +88,7 @@ impl Metrics {
             memory,
             cluster_up,
             builds,
+            scratch_bytes,
             large_commit,
         }
     }
@@ -99,7 +107,6 @@ impl Metrics {
         self.cluster_up.set(catalog.is_some().into());
         if let Some(catalog) = catalog {
             self.builds.set(number(catalog.builds().count()));
-            self.large_commit.set(catalog.lock().is_some().into());
         }
     }
 }
@@ -119,6 +126,7 @@ pub async fn serve(listener: TcpListener, metrics: Arc<Metrics>) {
 
 async fn page(State(metrics): State<Arc<Metrics>>) -> Response {
     metrics.memory.set(number(metrics.budget.used()));
+    metrics.scratch_bytes.set(number(metrics.scratch.used()));
     let mut page = String::new();
     match encode(&mut page, &metrics.registry) {
         Ok(()) => {

@@ -1,14 +1,12 @@
 //! Splits what a client sends into messages.
 
 use bytes::{Buf, Bytes, BytesMut};
-use sql_types::{Budget, Error, Reservation, Result, error};
+use sql_types::{Budget, Error, Reservation, Result, Value, error};
 use sql_wire::{Header, Kind, Request};
 use tokio::io::AsyncReadExt;
 
 use crate::socket::{Socket, disconnected};
 
-/// The size of the largest message, in bytes.
-const MESSAGE_BYTES: usize = 16 << 20;
 /// The usual size of the buffer, in bytes. It counts as part of the connection.
 const BUFFER_BYTES: usize = 8 << 10;
 /// How much of a large message has to arrive before the rest gets memory, in bytes.
@@ -83,8 +81,9 @@ impl Reader {
     /// for a while, and which no budget counts.
     async fn large_body(&mut self, length: usize) -> Result<Result<Bytes>> {
         self.unwanted = length;
-        if length > MESSAGE_BYTES {
-            let detail = format!("A statement, or its parameters, may have {} MiB.", MESSAGE_BYTES >> 20);
+        if length > Value::max_bytes() {
+            let detail =
+                format!("A statement, or its parameters, may have {} MiB.", Value::max_bytes() >> 20);
             return Ok(Err(error!(PROGRAM_LIMIT_EXCEEDED, "a message of {length} bytes is too large")
                 .with_detail(detail)));
         }

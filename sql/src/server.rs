@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sql_session::Gateway;
+use sql_spill::Scratch;
 use sql_txn::Database;
-use sql_types::Budget;
+use sql_types::{Budget, Value};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -21,6 +22,7 @@ use crate::connection::{self, Shared};
 use crate::failure::Failure;
 use crate::metrics::{self, Metrics};
 use crate::registry::{Phase, Registry};
+use crate::scratch;
 use crate::store::ClusterStore;
 
 /// How many sockets may be open beyond the sessions: those of cancel requests, and of clients that are being refused.
@@ -59,7 +61,9 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     })?;
     // The other half is for the program, the catalog, the plans, responses of the store, and what the allocator holds back.
     let budget = Budget::new(args.memory_bytes / 2);
-    let metrics = Arc::new(Metrics::new(budget.clone(), args.memory_bytes / 2, args.connections as usize));
+    Value::set_max_bytes_for(args.memory_bytes);
+    let scratch = scratch::open(args.scratch_dir.as_deref(), args.scratch_bytes)?;
+    let metrics = Arc::new(Metrics::new(budget.clone(), scratch.clone(), args.connections as usize));
     if let Some(address) = args.http_listen {
         let listener = listen(address).map_err(|error| Failure::Listen(address, error))?;
         // Standard output may be closed.
@@ -70,7 +74,7 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     let mut has_served = false;
     let service = loop {
         let service = tokio::select! {
-            service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone(), metrics.clone())) => {
+            service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone(), scratch.clone(), metrics.clone())) => {
                 service.map_err(io::Error::from)?
             }
             () = signals.next() => return Ok(()),
@@ -127,6 +131,7 @@ impl Service {
         args: Arc<Args>,
         certificates: Option<Arc<tls::Server>>,
         budget: Budget,
+        scratch: Scratch,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
         if args.trust_postgres {
@@ -135,8 +140,10 @@ impl Service {
             );
         }
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
-        let store = Arc::new(ClusterStore::new(args.cluster().keep_cluster().connect().await?).await);
-        let database = Database::new(store.clone(), rand::random());
+        let store = Arc::new(
+            ClusterStore::new(args.cluster().keep_cluster().connect().await?, args.max_snapshot_age).await,
+        );
+        let database = Database::new(store.clone(), scratch, rand::random());
         metrics.saw(Some(&database.refresh().await.map_err(Failure::Catalog)?));
         let connections = args.connections as usize;
         let gateway = Gateway::new(database.clone(), budget.clone(), args.memory_bytes / 32, connections);
@@ -155,8 +162,6 @@ impl Service {
                 }
             });
         }
-        // After an import, the tables of a large commit can no longer be read as they were before it.
-        database.await_large_commit().await.map_err(Failure::Catalog)?;
         if let Some(admin) = &mut admin {
             admin.update(&database, &budget).await;
         }
@@ -223,6 +228,7 @@ async fn watch(database: Database, metrics: Arc<Metrics>) {
         sleep(WATCH_PERIOD).await;
         let result = database.refresh().await;
         metrics.saw(result.as_ref().ok());
+        metrics.large_commit.set((database.staged_commits() > 0).into());
         match (&result, was_readable) {
             (Err(error), true) => tracing::warn!("cannot read the catalog: {}", error.message),
             (Ok(_), false) => tracing::info!("the catalog can be read again"),

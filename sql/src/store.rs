@@ -10,22 +10,17 @@ use futures_util::future::{BoxFuture, join_all};
 use kvcluster::{Client, Consistency, Scan, Test, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
-    ChangesPage, Condition, Event, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap,
-    Write, conflict, too_large,
+    ChangesPage, Check, Condition, Event, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority,
+    Read, Span, Stage, Staged, Store, Swap, Write, conflict, too_large,
 };
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
-use tokio::task::JoinSet;
 
 use crate::catalog_guard::{CatalogGuard, Version};
 use crate::throttle::{Extent, Throttle};
 
 /// By default, most claims have expired after this time, so there is little point in releasing them later.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(1);
-/// Most snapshots are done with before they need a hold.
-const HOLD_DELAY: Duration = Duration::from_secs(2);
-/// How long a hold lasts. It is renewed three times as often, and never released.
-const HOLD_TIME: Duration = Duration::from_secs(60);
 /// A write needs room for the version of the catalog, and for something else.
 const LEAST_OPERATIONS: usize = 2;
 
@@ -35,16 +30,18 @@ pub struct ClusterStore {
     /// How many operations a write may have. It starts at the limit that one node reports. It falls if a write is refused
     /// all the same, because a node has other settings by now, or is too old to report them.
     operations: AtomicUsize,
+    snapshot_age: Duration,
     throttle: Throttle,
     pub catalog_guard: CatalogGuard,
 }
 
 impl ClusterStore {
-    pub async fn new(client: Client) -> Self {
+    pub async fn new(client: Client, snapshot_age: Duration) -> Self {
         let reported = client.limits().await.map_or(u64::MAX, |limits| limits.batch_operations);
         Self {
             client,
             operations: usable_operations(reported).min(Limits::default().operations).into(),
+            snapshot_age,
             throttle: Throttle::default(),
             catalog_guard: CatalogGuard::default(),
         }
@@ -99,7 +96,11 @@ impl ClusterStore {
 
 impl Store for ClusterStore {
     fn limits(&self) -> Limits {
-        Limits { operations: self.operations.load(Relaxed), ..Limits::default() }
+        Limits {
+            operations: self.operations.load(Relaxed),
+            snapshot_age: self.snapshot_age,
+            ..Limits::default()
+        }
     }
 
     fn cluster(&self) -> BoxFuture<'_, Result<String>> {
@@ -173,14 +174,12 @@ impl Store for ClusterStore {
         })
     }
 
-    fn send(
-        &self,
-        Write { conditions, changes, priority, frees_space }: Write,
-    ) -> BoxFuture<'_, Result<Outcome>> {
-        let (condition_count, change_count) = (conditions.len(), changes.len());
+    fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
+        let (changes, priority) = (&write.changes, write.priority);
+        let (condition_count, change_count) = (write.conditions.len(), changes.len());
         let version = changes.iter().find(|(key, _)| key == keys::VERSION).map(|(_, value)| value.clone());
         let is_birth = version.is_some() && changes.iter().any(|(key, _)| key == keys::BIRTH);
-        let write = to_write(conditions, changes, frees_space);
+        let write = to_write(write);
         Box::pin(async move {
             self.catalog_guard.check()?;
             match self.client.commit(priority.map(to_client), write).await {
@@ -201,6 +200,7 @@ impl Store for ClusterStore {
                     self.learn_limit(limit, change_count)
                 }
                 Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
+                Err(kvcluster::Error::LockedBy { owner }) => Ok(Outcome::Locked(from_owner(owner))),
                 Err(kvcluster::Error::CommitUnknown { write, .. }) => {
                     Ok(Outcome::Unknown(Some(write.to_string())))
                 }
@@ -211,7 +211,7 @@ impl Store for ClusterStore {
     }
 
     fn send_swap(&self, write: Write) -> BoxFuture<'_, Result<Swap>> {
-        let write = to_write(write.conditions, write.changes, write.frees_space);
+        let write = to_write(write);
         Box::pin(async move {
             self.catalog_guard.check()?;
             let response = self.client.write_idempotent(write).await.map_err(sql_error)?;
@@ -242,15 +242,46 @@ impl Store for ClusterStore {
         Box::pin(async move { self.client.raise_barrier(barrier).await.map_err(sql_error) })
     }
 
-    fn hold(&self, timestamp: u64) -> Hold {
-        let (client, mut task) = (self.client.clone(), JoinSet::new());
-        task.spawn(async move {
-            tokio::time::sleep(HOLD_DELAY).await;
-            while !matches!(client.hold(timestamp, HOLD_TIME).await, Err(kvcluster::Error::TooOld { .. })) {
-                tokio::time::sleep(HOLD_TIME / 3).await;
+    fn stage(
+        &self,
+        Stage { owner, attempt, since, frees_space, locks }: Stage,
+    ) -> BoxFuture<'_, Result<Staged>> {
+        let locks = match locks {
+            Locks::Keys(keys) => kvcluster::Locks::Keys(keys.into_iter().map(to_staged_key).collect()),
+            Locks::Spans(spans) => {
+                kvcluster::Locks::Spans(spans.into_iter().map(|span| (span.start, span.end)).collect())
             }
-        });
-        Box::new(task)
+        };
+        let stage = kvcluster::Stage { owner: to_owner(owner), attempt, since, frees_space, locks };
+        Box::pin(async move {
+            self.catalog_guard.check()?;
+            match self.client.stage(stage).await {
+                Ok(kvcluster::Staged { timestamp, has_conflict, .. }) => {
+                    Ok(Staged::Done { timestamp, has_conflict })
+                }
+                Err(kvcluster::Error::LockedBy { owner }) => Ok(Staged::Locked(from_owner(owner))),
+                Err(error) => Err(sql_error(error)),
+            }
+        })
+    }
+
+    fn keep_alive(&self, Owner { record, opened }: Owner) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { self.client.keep_alive(record, opened).await.map(drop).map_err(sql_error) })
+    }
+
+    fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>> {
+        Box::pin(async move {
+            let resume = self.client.resolve(&to_owner(owner), span.start, span.end.clone()).await;
+            Ok(resume.map_err(sql_error)?.map(|start| Span { start, end: span.end }))
+        })
+    }
+
+    fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>> {
+        Box::pin(async move { Ok(self.client.hold(timestamp, duration).await.map_err(sql_error)?.hold) })
+    }
+
+    fn release_hold(&self, hold: u64) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { self.client.release_hold(hold).await.map_err(sql_error) })
     }
 
     fn claim(
@@ -285,11 +316,7 @@ impl Store for ClusterStore {
     }
 }
 
-fn to_write(
-    conditions: Vec<Condition>,
-    changes: Vec<(Bytes, Option<Bytes>)>,
-    frees_space: bool,
-) -> kvcluster::Write {
+fn to_write(Write { conditions, changes, frees_space, lease, .. }: Write) -> kvcluster::Write {
     let write = conditions.into_iter().fold(kvcluster::Write::new(), |write, condition| match condition {
         Condition::Unchanged(span, since) if span.is_key() => write.when_unchanged(span.start, since),
         Condition::Unchanged(span, since) => write.when_range_unchanged(span.start, span.end, since),
@@ -298,11 +325,36 @@ fn to_write(
         Condition::Written(key, written) => write.when(key, Test::VersionIs(written.unwrap_or(0))),
         Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
     });
-    let write = changes.into_iter().fold(write, |write, (key, value)| match value {
-        Some(value) => write.put(key, value),
-        None => write.delete(key),
+    let write = changes.into_iter().fold(write, |write, (key, value)| match (value, lease) {
+        (Some(value), None) => write.put(key, value),
+        (Some(value), Some(ttl)) => write.put_with_ttl(key, value, ttl),
+        (None, _) => write.delete(key),
     });
     if frees_space { write.freeing_space() } else { write }
+}
+
+fn to_staged_key((key, check, intent): (Bytes, Check, Intent)) -> kvcluster::StagedKey {
+    let check = match check {
+        Check::None => kvcluster::Check::None,
+        Check::Unchanged => kvcluster::Check::Unchanged,
+        Check::Exists => kvcluster::Check::Exists,
+        Check::Absent => kvcluster::Check::Absent,
+    };
+    let intent = match intent {
+        Intent::KeyShare => kvcluster::Intent::KeyShare,
+        Intent::Share => kvcluster::Intent::Share,
+        Intent::Put(value) => kvcluster::Intent::Put(value),
+        Intent::Delete => kvcluster::Intent::Delete,
+    };
+    kvcluster::StagedKey { key, check, intent }
+}
+
+fn to_owner(Owner { record, opened }: Owner) -> kvcluster::Owner {
+    kvcluster::Owner { record, opened }
+}
+
+fn from_owner(kvcluster::Owner { record, opened }: kvcluster::Owner) -> Owner {
+    Owner { record, opened }
 }
 
 fn usable_operations(limit: u64) -> usize {
@@ -321,7 +373,7 @@ fn outcome(response: &WriteResponse) -> Outcome {
 /// connection.
 fn sql_error(error: kvcluster::Error) -> Error {
     match error {
-        kvcluster::Error::Conflict { .. } => conflict(),
+        kvcluster::Error::Conflict { .. } | kvcluster::Error::LockedBy { .. } => conflict(),
         kvcluster::Error::TooOld { .. } => {
             conflict().with_detail("The transaction is older than the versions that the cluster keeps.")
         }

@@ -97,11 +97,6 @@ impl Catalog {
         self.lock.as_ref()
     }
 
-    /// Sets that lock.
-    pub fn set_lock(&mut self, lock: Lock) {
-        self.lock = Some(Arc::new(lock));
-    }
-
     /// Returns whether a role has ever been created, even if all have been dropped since.
     #[must_use]
     pub fn has_had_roles(&self) -> bool {

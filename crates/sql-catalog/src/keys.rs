@@ -12,14 +12,15 @@
 //! | `g` | the id of a gateway (8 bytes) | its sign of life |
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
-//! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit |
+//! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit of version 0.2.0 |
 //! | `m` | the id of a gateway and the number of a session (8 bytes each) | the [record](crate::session_record) of a session with temporary objects |
 //! | `m` | the same, and the id of a temporary table (4 bytes) | nothing |
+//! | `o` | the id of a gateway and a number (8 bytes each) | the record of a staged commit |
 //! | `p` | the id of a job that builds (8 bytes) | its [`Progress`](crate::Progress) |
 //! | `q` | the same | its [`JobStatement`](crate::JobStatement) |
 //! | `r` | | the counter of row ids |
 //! | `s` | the storage id of a sequence (4 bytes) | its state |
-//! | `t` | the id of a table and the storage id of an index or a view (4 bytes each), then key columns | see [`entry`] |
+//! | `t` | the id of a table and the storage id of an index or a view (4 bytes each), then key columns | see [`entry`] and [`chunks`] |
 //! | `v` | | the version of the catalog |
 
 use bytes::Bytes;
@@ -50,6 +51,8 @@ pub const DESCRIPTORS: &[u8] = b"\xffsql/c";
 pub const LOCK: &[u8] = b"\xffsql/c\0\0\0\0";
 /// What the other keys of large commits begin with.
 pub const LARGE_COMMITS: &[u8] = b"\xffsql/l";
+/// What the keys of the records of all staged commits begin with.
+pub const OWNERS: &[u8] = b"\xffsql/o";
 /// What the keys of all gateways' records begin with.
 pub const GATEWAYS: &[u8] = b"\xffsql/g";
 /// What the keys of the records of all sessions and of their temporary tables begin with.
@@ -66,6 +69,9 @@ pub const STATEMENTS: &[u8] = b"\xffsql/q";
 pub const SEQUENCES: &[u8] = b"\xffsql/s";
 /// What the keys of all rows, index entries and slots begin with.
 pub const TABLES: &[u8] = b"\xffsql/t";
+
+/// The bit in the id of a storage of chunks. The counter of ids never reaches it.
+const CHUNKS: Oid = 1 << 31;
 
 /// Returns the key of an object's descriptor.
 #[must_use]
@@ -150,6 +156,43 @@ pub fn table_of(key: &[u8]) -> Option<Oid> {
 #[must_use]
 pub fn storage_prefix_of(key: &[u8]) -> Option<&[u8]> {
     key.get(..TABLES.len() + 2 * size_of::<Oid>()).filter(|prefix| prefix.starts_with(TABLES))
+}
+
+/// Returns the ids of the table and of the storage that a key belongs to, if any.
+#[must_use]
+pub fn storage_of(key: &[u8]) -> Option<(Oid, Oid)> {
+    let [table, storage] = key.strip_prefix(TABLES)?.as_chunks().0.first_chunk()?.map(Oid::from_be_bytes);
+    Some((table, storage))
+}
+
+/// Returns the id of the storage that has the large values of the rows in another storage.
+#[must_use]
+pub fn storage_of_chunks(rows: Oid) -> Oid {
+    rows | CHUNKS
+}
+
+/// Undoes [`storage_of_chunks`], and leaves any other id as it is.
+#[must_use]
+pub fn storage_of_rows(storage: Oid) -> Oid {
+    storage & !CHUNKS
+}
+
+/// Returns whether a key has a chunk of a large value.
+#[must_use]
+pub fn is_chunk(key: &[u8]) -> bool {
+    storage_of(key).is_some_and(|(_, storage)| storage & CHUNKS != 0)
+}
+
+/// Returns what the keys of the chunks of a large value begin with. The number of a chunk follows (4 bytes).
+///
+/// They lie in the [storage of chunks](storage_of_chunks), under the first 16 bytes of the BLAKE3 hash of the row's key
+/// columns, and the id of the column (2 bytes).
+#[must_use]
+pub fn chunks(row_key: &[u8], column: ColumnId) -> Bytes {
+    let (table, storage) = storage_of(row_key).unwrap_or_default();
+    let prefix = storage_prefix(table, storage_of_chunks(storage));
+    let hash = blake3::hash(row_key.get(prefix.len()..).unwrap_or_default());
+    [&prefix[..], &hash.as_bytes()[..16], &column.to_be_bytes()].concat().into()
 }
 
 /// Returns what all keys of an index begin with. Append its columns with `sql_types::key::write`.

@@ -1,21 +1,14 @@
-//! The lock of a large commit.
+//! The lock of a large commit, which only gateways of version 0.2.0 take.
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use sql_types::Oid;
 
 /// Keeps writers away from some tables, and all schema changes away from the catalog, while a transaction commits in
 /// many writes. So a catalog has at most one, and its version identifies that.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 pub struct Lock {
     /// The tables, in the order of their ids.
     pub tables: Vec<Oid>,
-    /// The id of the gateway that has taken it.
-    pub gateway: u64,
-    /// Tells the transactions of that gateway apart.
-    pub owner: u64,
-    /// When it was taken. Readers see its tables as they were then.
-    #[serde(skip)]
-    pub timestamp: u64,
 }
 
 impl Lock {

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use sql_types::{Error, Oid, Result};
 
 use crate::catalog::{BUILT_IN, built_in};
-use crate::{Catalog, FIRST_USER_OID, FilePasswords, JobStatement, Lock, Object, Progress, SUPERUSER, keys};
+use crate::{Catalog, FIRST_USER_OID, FilePasswords, JobStatement, Object, Progress, SUPERUSER, keys};
 
 const FORMAT: u8 = 2;
 const SESSION_FORMAT: u8 = 1;
@@ -71,13 +71,6 @@ impl FilePasswords {
     }
 }
 
-impl Lock {
-    /// Returns the value for [`keys::LOCK`].
-    pub fn encode(&self) -> Result<Bytes> {
-        encode(self)
-    }
-}
-
 impl Object {
     /// Returns the value for [`keys::descriptor`].
     pub fn encode(&self) -> Result<Bytes> {
@@ -95,7 +88,7 @@ impl Catalog {
     /// Applies a key under [`keys::DESCRIPTORS`] and its value. To load a catalog, apply all to [`Catalog::new`].
     pub fn load(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         if key == keys::LOCK {
-            self.set_lock(decode(value).ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
+            self.lock = Some(decode(value).ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
             return Ok(());
         }
         let id = descriptor_id(key)?;

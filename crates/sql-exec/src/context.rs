@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use sql_functions::Environment;
 use sql_ir::{Evaluator, Plan, SubqueryId, Var};
+use sql_spill::{Limits, Workspace};
 use sql_txn::{Mark, Transaction};
-use sql_types::{Budget, Result, Value};
+use sql_types::key::{self, Direction};
+use sql_types::{Budget, Result, Value, packed};
 
 use crate::mutant::{Mutant, planted};
 use crate::operators::CacheSlot;
@@ -13,7 +15,7 @@ use crate::subquery::Members;
 use crate::{RowSource, Runtime, Sequences, write};
 
 /// After this many steps, a statement lets other tasks run.
-const STEPS_PER_TURN: u32 = 512;
+const STEPS_PER_TURN: usize = 512;
 
 /// The values of some variables.
 pub(crate) type Row = Box<[Value]>;
@@ -23,12 +25,19 @@ pub(crate) fn size_of_row(values: &[Value]) -> usize {
     48 + values.iter().map(Value::size).sum::<usize>()
 }
 
+/// Returns bytes that are equal and that sort as these values do.
+pub(crate) fn key_of(values: &[Value]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(32);
+    values.iter().for_each(|value| key::write(value, Direction::default(), &mut bytes));
+    bytes
+}
+
 /// The state of a running statement.
 pub(crate) struct Frame {
     pub registers: Vec<Value>,
     parameters: Vec<Value>,
     mark: Mark,
-    pending: write::Pending,
+    pending: write::Events,
     shared: Shared,
 }
 
@@ -41,7 +50,7 @@ pub(crate) struct Shared {
     pub changed: u64,
     /// If present, the input of a write runs once for each of these rows, which are its parameters.
     source: Option<Box<dyn RowSource>>,
-    steps: u32,
+    steps: usize,
 }
 
 impl Frame {
@@ -51,7 +60,7 @@ impl Frame {
             registers: vec![Value::Null; plan.vars.len()],
             parameters,
             mark,
-            pending: write::Pending::default(),
+            pending: write::Events::default(),
             shared: Shared { caches, ..Shared::default() },
         }
     }
@@ -93,7 +102,7 @@ pub(crate) struct Context<'a> {
     /// Whether the expressions that are now evaluated may [wait](sql_ir::Expr::waits).
     pub may_wait: bool,
     /// What the writes of the statement leave for its end.
-    pub pending: &'a mut write::Pending,
+    pub pending: &'a mut write::Events,
     pub shared: &'a mut Shared,
     registers: &'a mut [Value],
     parameters: &'a mut Vec<Value>,
@@ -118,6 +127,27 @@ impl Context<'_> {
     /// Sets variables.
     pub fn restore(&mut self, vars: &[Var], values: impl IntoIterator<Item = Value>) {
         vars.iter().zip(values).for_each(|(var, value)| self.set(*var, value));
+    }
+
+    /// Replaces the contents of a buffer by the packed values of variables, and returns those.
+    pub fn pack<'b>(&self, vars: &[Var], buffer: &'b mut Vec<u8>) -> &'b [u8] {
+        buffer.clear();
+        packed::write_all(vars.iter().map(|var| self.get(*var)), buffer);
+        buffer
+    }
+
+    /// Sets variables to the packed values at the front of `bytes`.
+    pub fn unpack(&mut self, vars: &[Var], bytes: &mut &[u8]) -> Result<()> {
+        vars.iter().try_for_each(|var| packed::read(bytes).map(|value| self.set(*var, value)))
+    }
+
+    /// Returns the memory of the statement, with the scratch space.
+    pub fn workspace(&self) -> Workspace {
+        self.transaction.workspace().with_budget(self.budget)
+    }
+
+    pub fn scratch_limits(&self) -> &Limits {
+        self.transaction.workspace().limits()
     }
 
     /// Sets variables to NULL.
@@ -150,6 +180,10 @@ impl Context<'_> {
 
     pub fn count_step(&mut self) {
         self.shared.steps += 1;
+    }
+
+    pub fn count_steps(&mut self, steps: usize) {
+        self.shared.steps += steps;
     }
 
     /// Returns whether it is time to call [`Context::end_turn`].

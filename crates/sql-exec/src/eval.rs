@@ -134,6 +134,9 @@ impl Context<'_> {
                     // A `void` is not NULL, and its text is empty.
                     return Ok(Value::text(""));
                 }
+                if matches!(expr, Expr::Call(call) if matches!(call.function.body, Body::ExportSnapshot)) {
+                    return self.transaction.export_snapshot().await.map(Value::text);
+                }
                 self.evaluator().apply(expr, &operands)
             }
         }

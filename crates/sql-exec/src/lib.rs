@@ -5,6 +5,7 @@ mod eval;
 mod execution;
 pub mod mutant;
 mod operators;
+mod row_set;
 mod runtime;
 mod subquery;
 mod write;

@@ -1,18 +1,16 @@
 //! Evaluates subqueries in expressions.
 
-use std::collections::BTreeSet;
-
 use sql_ir::{Expr, Junction, Operator, Subplan, Subquery, SubqueryId};
-use sql_types::{Error, Reservation, Result, Value, bail};
+use sql_types::{Error, Result, Value, bail};
 
-use crate::context::{Context, Row, size_of_row};
+use crate::context::{Context, Row};
 use crate::operators::build;
+use crate::row_set::RowSet;
 
 /// The rows on the right of an `IN`.
 pub(crate) struct Members {
-    complete: BTreeSet<Row>,
-    with_nulls: BTreeSet<Row>,
-    memory: Reservation,
+    complete: RowSet,
+    with_nulls: RowSet,
 }
 
 impl<'a> Context<'a> {
@@ -68,23 +66,25 @@ impl<'a> Context<'a> {
             let members = self.members(root, equalities).await?;
             self.shared.members.insert(id, members);
         }
-        let Members { complete, with_nulls, .. } = &self.shared.members[&id];
+        let Members { complete, with_nulls } = &self.shared.members[&id];
         if complete.is_empty() && with_nulls.is_empty() {
             return Ok(Value::Bool(false));
         }
         let sought = self.sides(equalities, 0).await?;
-        let Members { complete, with_nulls, .. } = &self.shared.members[&id];
-        if complete.contains(&sought) {
+        let members = self.shared.members.get_mut(&id);
+        let Members { complete, with_nulls } =
+            members.ok_or_else(|| Error::internal("IN has lost its rows"))?;
+        if complete.contains(&sought)? {
             return Ok(Value::Bool(true));
         }
         // The result is NULL if a row differs only where one side has a NULL.
-        let mut candidates =
-            with_nulls.iter().chain(has_null(&sought).then_some(complete).into_iter().flatten());
         let mut steps = 0;
-        let is_unknown = candidates.any(|row| {
+        let mut may_equal = |row: &[Value]| {
             steps += 1;
             row.iter().zip(&sought).all(|(a, b)| a.is_null() || b.is_null() || a == b)
-        });
+        };
+        let is_unknown =
+            with_nulls.any(&mut may_equal)? || has_null(&sought) && complete.any(&mut may_equal)?;
         for _ in 0..steps {
             self.tick().await;
         }
@@ -92,15 +92,12 @@ impl<'a> Context<'a> {
     }
 
     async fn members(&mut self, root: &Operator, equalities: &[Expr]) -> Result<Members> {
-        let memory = self.budget.reserve();
-        let mut members = Members { complete: BTreeSet::new(), with_nulls: BTreeSet::new(), memory };
+        let mut members =
+            Members { complete: RowSet::new(self.workspace()), with_nulls: RowSet::new(self.workspace()) };
         let mut rows = build(self.plan, root)?;
         while self.next(&mut *rows).await? {
             let row = self.sides(equalities, 1).await?;
-            let size = size_of_row(&row);
-            if (if has_null(&row) { &mut members.with_nulls } else { &mut members.complete }).insert(row) {
-                members.memory.grow(size)?;
-            }
+            if has_null(&row) { &mut members.with_nulls } else { &mut members.complete }.insert(&row)?;
         }
         Ok(members)
     }

@@ -78,13 +78,15 @@ pub enum Body {
     Sequence(SequenceCall),
     /// `pg_sleep`, which the executor runs, too.
     Sleep,
+    /// `pg_export_snapshot`, likewise.
+    ExportSnapshot,
 }
 
 impl Body {
     /// Returns whether a call may have to wait.
     #[must_use]
     pub fn waits(self) -> bool {
-        matches!(self, Self::Sequence(_) | Self::Sleep)
+        matches!(self, Self::Sequence(_) | Self::Sleep | Self::ExportSnapshot)
     }
 }
 

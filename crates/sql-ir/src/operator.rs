@@ -29,10 +29,11 @@ pub enum Operator {
     OneTimeFilter { input: Box<Operator>, condition: Expr },
     /// Adds columns.
     Project { input: Box<Operator>, columns: Vec<(Var, Expr)> },
-    /// Keeps rows in memory, for something that runs many times.
+    /// Keeps rows, for something that runs many times.
     Materialize(Box<Materialize>),
-    /// Runs `right` for each row of `left`. An outer join has the variables to clear if that has no rows.
-    Join { left: Box<Operator>, right: Box<Operator>, outer: Option<Vec<Var>> },
+    /// Runs `right` for each row of `left`. An outer join has the variables to clear if that has no rows. A hash join that
+    /// has spilled holds rows of `left` back.
+    Join { left: Box<Operator>, right: Box<Operator>, outer: Option<Vec<Var>>, columns: Vec<Var> },
     /// A join that reads the rows for many keys at once.
     Lookup(Box<Lookup>),
     /// `FULL JOIN`.
@@ -41,8 +42,8 @@ pub enum Operator {
     Group(Box<Group>),
     /// Ranks rows that are sorted by `partition` and then by `order`.
     Window { input: Box<Operator>, ranking: Ranking, partition: Vec<Expr>, order: Vec<Expr>, result: Var },
-    /// Keeps the first row for each value of the keys.
-    Distinct { input: Box<Operator>, keys: Vec<Expr> },
+    /// Keeps the first row for each value of the keys. It holds rows back once it has spilled.
+    Distinct { input: Box<Operator>, keys: Vec<Expr>, columns: Vec<Var> },
     /// Sorts, and keeps no more rows than the variable `limit` says. If the input is `presorted` by the first key, it
     /// stops reading once it has those.
     Sort { input: Box<Operator>, keys: Vec<SortKey>, limit: Option<Var>, presorted: bool, columns: Vec<Var> },
@@ -174,7 +175,7 @@ pub struct Lookup {
 pub struct FullJoin {
     /// The side that is streamed.
     pub left: Operator,
-    /// The side that is kept in memory.
+    /// The side that is kept.
     pub right: Operator,
     /// The expressions over the right side.
     pub keys: Vec<Expr>,

@@ -197,7 +197,7 @@ impl<'a> SchemaChange<'a> {
                 .find(|key| key.id == check.constraint)?;
             Some(if check.is_removed { key.parent } else { check.table })
         };
-        if self.transaction.deferred().any(|check| changed(check) == Some(table)) {
+        if self.transaction.any_deferred(|check| changed(check) == Some(table))? {
             let name = &self.draft.table(table)?.name;
             bail!(OBJECT_IN_USE, "cannot {statement} \"{name}\" because it has pending trigger events");
         }

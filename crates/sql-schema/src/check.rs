@@ -23,7 +23,6 @@ pub async fn check_tables(
 ) -> Result<Vec<(String, i64)>> {
     let (mut notices, is_all) = (Vec::new(), tables.is_empty());
     let change = &mut SchemaChange::new(Request::default(), runtime, &mut notices);
-    let _hold = change.transaction().hold().await?;
     if is_all {
         let is_readable = |id: &Oid| readable(change, *id).is_ok();
         tables = change.draft().objects().map(Object::id).filter(is_readable).collect();

@@ -99,7 +99,8 @@ impl Draft {
 
     /// Gives a table the storage ids from `first` on, and discards those of its descriptor `old`.
     pub fn move_storage(&mut self, old: &Table, first: Oid) -> Result<()> {
-        old.storages().for_each(|storage| self.discard(keys::storage_prefix(old.id, storage)));
+        let storages = old.storages().chain([keys::storage_of_chunks(old.primary.storage)]);
+        storages.for_each(|storage| self.discard(keys::storage_prefix(old.id, storage)));
         self.edit_table(old.id, |table| *table = table.with_storage(first))
     }
 
@@ -107,7 +108,13 @@ impl Draft {
     pub fn cancel_builds(&mut self, table: Oid, is_cancelled: impl Fn(&Build) -> bool) -> Result<()> {
         let table = self.table(table)?.clone();
         for build in table.builds.iter().filter(|build| is_cancelled(build)) {
-            build.storages.clone().for_each(|storage| self.discard(keys::storage_prefix(table.id, storage)));
+            let chunks =
+                matches!(build.target, Target::PrimaryKey(_)).then(|| keys::storage_of_chunks(build.id()));
+            build
+                .storages
+                .clone()
+                .chain(chunks)
+                .for_each(|storage| self.discard(keys::storage_prefix(table.id, storage)));
             self.edit_table(table.id, |table| table.builds.retain(|other| other != build))?;
         }
         Ok(())

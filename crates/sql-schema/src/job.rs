@@ -14,7 +14,7 @@ use std::sync::Arc;
 use pg_query::protobuf::Node;
 use sql_catalog::{Build, JobStatement, Progress, Table, Target, keys};
 use sql_exec::Runtime;
-use sql_txn::{Hold, Mark, Page, Span, Transaction, conflict, unknown};
+use sql_txn::{Mark, Page, Snapshot, Span, Transaction, conflict, unknown};
 use sql_types::{Error, Notice, Oid, Result, SqlState, error};
 
 use crate::build::Online;
@@ -47,7 +47,7 @@ pub struct Job {
     starts: u32,
     rows: usize,
     /// The id of a build with groups, and the timestamp from which on writers record their differences.
-    origin: Option<(Oid, u64, Hold)>,
+    origin: Option<(Oid, Snapshot)>,
 }
 
 /// What has come of one transaction.
@@ -85,6 +85,8 @@ impl Job {
         *runtime.transaction = runtime.transaction.successor();
         loop {
             notices.clear();
+            // A step takes fewer rows rather than lock them, unless a single row is too large for one write.
+            runtime.transaction.allow_staging(self.rows == 1);
             match self.round(&node, runtime, notices).await {
                 Ok(Round::Done(tag)) => return Ok(Some(tag)),
                 Ok(Round::Yielded) => return Ok(None),
@@ -303,7 +305,7 @@ impl Job {
     ) -> Result<Option<Page>> {
         let database = transaction.database().clone();
         let timestamp = match self.origin.as_ref().filter(|(id, ..)| *id == build.id()) {
-            Some((_, timestamp, _)) => *timestamp,
+            Some((_, snapshot)) => snapshot.timestamp(),
             None => {
                 // An import changes all timestamps, so a build from before it has lost its origin.
                 let birth = database.written(keys::BIRTH.into()).await?;
@@ -311,7 +313,7 @@ impl Job {
                     return Ok(None);
                 }
                 let timestamp = database.written(keys::statement(self.id)).await?.ok_or_else(conflict)?;
-                self.origin.insert((build.id(), timestamp, database.hold(timestamp))).1
+                self.origin.insert((build.id(), database.old_snapshot(timestamp).await?)).1.timestamp()
             }
         };
         let at = (!planted(Mutant::GroupsAreBuiltFromPresent)).then_some(timestamp);
@@ -347,7 +349,7 @@ fn without_builds(job: u64, transaction: &Transaction) -> Result<Draft> {
     Ok(draft)
 }
 
-/// Drops the builds of a job, if that has ended. It does not wait for a large commit.
+/// Drops the builds of a job, if that has ended.
 pub async fn drop_builds(job: u64, begin: &(dyn Fn() -> Transaction + Sync)) -> Result<()> {
     for _ in 0..TRIES {
         match try_drop(job, &mut begin()).await {

@@ -20,7 +20,6 @@ pub async fn adopt_load(load: &Arc<Load>, runtime: &mut Runtime<'_>) -> Result<b
     let old = change.table(table.id)?;
     change.draft_mut().move_storage(&old, table.primary.storage)?;
     change.flush()?;
-    let _hold = change.transaction().hold().await?;
     for key in &table.foreign_keys {
         foreign_key::test_foreign_key(change, table, key, Scan::new(change, table).untested()).await?;
     }

@@ -1,6 +1,5 @@
 //! Reads the existing rows of a table, and writes them to new indexes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +10,7 @@ use sql_ir::{Expr, ViewRules};
 use sql_system::Namespace;
 use sql_txn::{Mark, Page, Span, Transaction};
 use sql_types::text::{self, quote_identifier};
-use sql_types::{Context, Error, Reservation, Result, SqlState, Value, error};
+use sql_types::{Context, Error, Reservation, Result, Value, error};
 
 use crate::change::SchemaChange;
 use crate::column::column;
@@ -83,19 +82,17 @@ impl<'t> Scan<'t> {
     }
 }
 
-/// Writes rows to indexes and views that were empty, so it finds duplicates without reading.
+/// Writes rows to indexes and views that were empty, so it finds duplicates among the writes of the transaction.
 pub(crate) struct Loader<'a> {
     table: Arc<Table>,
     views: Vec<ViewRules>,
     scope: Scope<'a>,
-    /// The keys in unique indexes so far. They share their bytes with the writes of the transaction, which bounds them.
-    unique: BTreeSet<Bytes>,
 }
 
 impl<'a> Loader<'a> {
     pub fn new(change: &SchemaChange<'a>, table: Arc<Table>) -> Result<Self> {
         let scope = change.scope();
-        Ok(Self { views: sql_bind::views_of(&table, &scope)?, table, scope, unique: BTreeSet::new() })
+        Ok(Self { views: sql_bind::views_of(&table, &scope)?, table, scope })
     }
 
     /// Adds a whole row to all indexes and views.
@@ -109,10 +106,10 @@ impl<'a> Loader<'a> {
     fn add_entry(&mut self, transaction: &mut Transaction, index: &Index, row: &[Value]) -> Result<()> {
         let table = &self.table;
         let (key, value) = keys::entry(table, index, row);
-        if index.is_unique() && !self.unique.insert(key.clone()) {
+        if index.is_unique() && transaction.has_written(&key, None)? {
             return Err(duplicate(table, index, row, &self.scope)?);
         }
-        transaction.put(key, value).map_err(with_advice)
+        transaction.put(key, value)
     }
 }
 
@@ -135,7 +132,7 @@ pub(crate) async fn fill_view(
 ) -> Result<()> {
     let scope = change.scope();
     while let Some(row) = scan.next(change.transaction()).await? {
-        maintain_view(view, [None, Some(&row)], change.transaction(), &scope).map_err(with_advice)?;
+        maintain_view(view, [None, Some(&row)], change.transaction(), &scope)?;
     }
     Ok(())
 }
@@ -210,12 +207,4 @@ pub(crate) fn key_text<'v>(
         });
     }
     Ok(format!("Key ({})=({})", names.join(", "), values.join(", ")))
-}
-
-/// Says what to do about a table that is too large for one transaction.
-fn with_advice(error: Error) -> Error {
-    if error.state != SqlState::OUT_OF_MEMORY {
-        return error;
-    }
-    error.with_hint("Add one index, constraint or materialized view at a time, outside a transaction block, or raise --memory-bytes of kv-sql.")
 }

@@ -23,6 +23,9 @@ pub trait Client: Send + Sync {
     /// Lets the running statement take any time.
     fn lift_timeout(&self);
 
+    /// Gives the running statement all of its time again.
+    fn renew_timeout(&self);
+
     /// Returns whether the whole gateway is stopping.
     fn is_stopping(&self) -> bool;
 

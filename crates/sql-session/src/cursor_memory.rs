@@ -18,7 +18,8 @@ pub(crate) struct CursorMemory {
 
 impl CursorMemory {
     pub fn new(session: &Identity) -> Self {
-        Self { budget: session.budget.for_cursor(), idle: session.gateway.idle_cursors.reserve() }
+        let share = &session.gateway.idle_cursors;
+        Self { budget: session.budget.for_cursor(share), idle: share.reserve() }
     }
 
     /// Counts what the portal now holds as idle, or fails with `53200`.

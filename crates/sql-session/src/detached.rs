@@ -32,6 +32,8 @@ impl Client for Detached {
 
     fn lift_timeout(&self) {}
 
+    fn renew_timeout(&self) {}
+
     fn is_stopping(&self) -> bool {
         false
     }

@@ -54,7 +54,7 @@ impl Session {
             }
             Err(error) => {
                 let (temporaries, budget) = (&self.temporaries, &self.identity.budget);
-                job.fail(error, &|| temporaries.begin(budget)).await
+                job.fail(error, &|| temporaries.begin(budget, None)).await
             }
         }
     }

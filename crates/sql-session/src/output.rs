@@ -6,6 +6,8 @@
 use std::fmt::Display;
 use std::future::poll_fn;
 
+use bytes::Bytes;
+use sql_spill::{Queue, Workspace};
 use sql_types::{Budget, Context, Reservation, Result, Value, bail};
 use sql_wire::{Column, Formats, Response, RowEncoder};
 
@@ -14,12 +16,12 @@ use crate::mutant::{Mutant, planted};
 
 /// How many bytes are collected before they are sent unasked. A buffer of this size counts as part of its connection.
 const BUFFER_BYTES: usize = 32 << 10;
-/// The size of the largest row that is sent, in bytes.
-const ROW_BYTES: usize = 4 * Value::MAX_BYTES;
 
+/// Refuses a row that is too large to be sent.
 pub(crate) fn check_row_size(bytes: usize) -> Result<()> {
-    if bytes > ROW_BYTES {
-        bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", ROW_BYTES >> 20);
+    let most = Value::max_bytes().saturating_mul(4).min(i32::MAX as usize - BUFFER_BYTES);
+    if bytes > most {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "a row of the result exceeds {} MiB", most >> 20);
     }
     Ok(())
 }
@@ -43,8 +45,18 @@ pub(crate) enum Replay {
     Diverged,
 }
 
+/// Rows that have to wait for a commit, and that do not fit into the buffer.
+struct Aside {
+    /// Where they belong in the buffer.
+    at: usize,
+    parts: Queue<Bytes>,
+    /// What the hash of the sent messages will be after these, for as long as a replay may replace them.
+    hash: Option<blake3::Hasher>,
+}
+
 pub(crate) struct Output {
     buffer: Vec<u8>,
+    aside: Option<Box<Aside>>,
     /// The end of what the connection has taken.
     written: usize,
     /// Where the messages start that a replay may replace. Those before are on their way, or of earlier transactions.
@@ -68,6 +80,7 @@ impl Output {
     pub fn new(budget: &Budget) -> Self {
         Self {
             buffer: Vec::new(),
+            aside: None,
             written: 0,
             replaceable: 0,
             unsent: 0,
@@ -166,6 +179,23 @@ impl Output {
         self.buffer.len() - self.written >= BUFFER_BYTES
     }
 
+    /// Makes room in a buffer that is full but must not be sent yet. Only rows of the same result may follow.
+    pub fn set_aside(&mut self, workspace: impl FnOnce() -> Workspace) -> Result<()> {
+        let aside = self.aside.get_or_insert_with(|| {
+            let mut hash = self.sent_hash.clone();
+            hash.update(&self.buffer[self.replaceable..]);
+            Box::new(Aside { at: self.buffer.len(), parts: Queue::new(workspace()), hash: Some(hash) })
+        });
+        if let (rows, Some(hash)) = (&self.buffer[aside.at..], &mut aside.hash)
+            && rows.len() >= BUFFER_BYTES
+        {
+            aside.parts.push(Bytes::copy_from_slice(rows))?;
+            hash.update(rows);
+            self.buffer.truncate(aside.at);
+        }
+        Ok(())
+    }
+
     pub fn is_sending(&self) -> bool {
         self.written > 0
     }
@@ -173,14 +203,30 @@ impl Output {
     /// Sends all messages. If the future is dropped, the next call sends the rest.
     pub async fn flush(&mut self, client: &dyn Client) -> Result<()> {
         if self.unsent > 0 {
+            if let Some(aside) = &mut self.aside
+                && let Some(hash) = aside.hash.take()
+            {
+                (self.sent_hash, self.replaceable) = (hash, aside.at);
+            }
             self.sent_hash.update(&self.buffer[self.replaceable..]);
             self.sent += std::mem::take(&mut self.unsent);
             self.last_sent_row = self.last_row;
         }
         self.replaceable = self.buffer.len();
-        while self.written < self.buffer.len() {
-            self.written +=
-                poll_fn(|context| client.poll_send(context, &self.buffer[self.written..])).await?;
+        loop {
+            let end = self.aside.as_ref().map_or(self.buffer.len(), |aside| aside.at);
+            while self.written < end {
+                self.written +=
+                    poll_fn(|context| client.poll_send(context, &self.buffer[self.written..end])).await?;
+            }
+            let Some(aside) = &mut self.aside else { break };
+            match aside.parts.pop()? {
+                Some(part) => {
+                    self.buffer = [&part, &self.buffer[end..]].concat();
+                    (aside.at, self.written, self.replaceable) = (part.len(), 0, self.buffer.len());
+                }
+                None => self.aside = None,
+            }
         }
         self.buffer.clear();
         (self.written, self.replaceable) = (0, 0);
@@ -195,6 +241,7 @@ impl Output {
     pub fn settle(&mut self) {
         (self.replaceable, self.unsent) = (self.buffer.len(), 0);
         (self.last_row, self.last_sent_row) = (0, 0);
+        self.aside.iter_mut().for_each(|aside| aside.hash = None);
         if std::mem::take(&mut self.sent) > 0 {
             self.sent_hash.reset();
         }
@@ -209,10 +256,11 @@ impl Output {
         matches!(self.replay, Replay::Behind(messages) if self.sent - messages < self.last_sent_row)
     }
 
-    /// Starts a replay, and returns the messages that it replaces.
+    /// Starts a replay, and returns the messages that it replaces, without the rows that were set aside.
     pub fn rewind(&mut self) -> Vec<u8> {
         self.replay = if self.sent > 0 { Replay::Behind(self.sent) } else { Replay::Done };
         self.replay_hash.reset();
+        self.aside.take_if(|aside| aside.hash.is_some());
         (self.unsent, self.last_row) = (0, self.last_sent_row);
         self.buffer.split_off(self.replaceable)
     }

@@ -3,24 +3,24 @@
 use std::sync::Arc;
 
 use sql_exec::Execution;
-use sql_types::{Budget, Oid, Reservation, Result, Type, Value};
+use sql_spill::{Position, Tape, Workspace};
+use sql_types::{Oid, Reservation, Result, Type, Value};
 use sql_wire::{Column, Formats};
 
 use crate::cursor_memory::CursorMemory;
 use crate::scope::Identity;
 use crate::statement::Command;
 
-/// Rows in memory.
+/// Rows that no longer depend on a transaction.
 pub(crate) struct Rows {
-    pub rows: Vec<Vec<Value>>,
-    memory: Reservation,
+    pub rows: Tape<Vec<Value>>,
     /// The memory of the cursor that the rows belong to, which may have [several copies](Portal::copy_if_held).
     _cursor_memory: Option<CursorMemory>,
 }
 
 impl Rows {
-    pub fn new(budget: &Budget) -> Self {
-        Self { rows: Vec::new(), memory: budget.reserve(), _cursor_memory: None }
+    pub fn new(workspace: Workspace) -> Self {
+        Self { rows: Tape::new(workspace), _cursor_memory: None }
     }
 
     /// Counts the rows of a cursor as idle for as long as they exist, or fails with `53200`.
@@ -28,19 +28,13 @@ impl Rows {
         memory.suspend(session)?;
         Ok(Self { _cursor_memory: Some(memory), ..self })
     }
-
-    pub fn push(&mut self, row: Vec<Value>) -> Result<()> {
-        self.memory.grow(2 * size_of::<Vec<Value>>() + row.iter().map(Value::size).sum::<usize>())?;
-        self.rows.push(row);
-        Ok(())
-    }
 }
 
 /// Where the next rows come from.
 pub(crate) enum Source {
     Running(Box<Execution>),
     /// Rows, and the position of the next one.
-    Stored(Arc<Rows>, usize),
+    Stored(Arc<Rows>, Position),
     Exhausted,
 }
 
@@ -138,7 +132,7 @@ impl Portal {
         let progress = match &self.progress {
             _ if self.lifetime != Lifetime::Session => return None,
             Progress::Returning(Source::Stored(rows, next), tag) => {
-                Progress::Returning(Source::Stored(rows.clone(), *next), tag.clone())
+                Progress::Returning(Source::Stored(rows.clone(), next.clone()), tag.clone())
             }
             Progress::Returning(_, tag) => Progress::Returning(Source::Exhausted, tag.clone()),
             _ => Progress::Spent,

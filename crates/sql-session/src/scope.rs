@@ -8,6 +8,7 @@ use std::time::Duration;
 use imbl::OrdMap;
 use sql_catalog::{Catalog, SearchPath};
 use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
+use sql_spill::{Host, Workspace};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
 use sql_types::{Budget, Context, Oid, Reservation, Result, Value, bail};
@@ -28,6 +29,33 @@ pub(crate) struct Identity {
     pub activity: Mutex<Activity>,
     pub large_values: Mutex<LargeValues>,
     pub has_worked_hard: AtomicBool,
+    /// Whether the client has left the timeout of the running statement as it is by default.
+    pub has_default_timeout: AtomicBool,
+}
+
+impl Identity {
+    /// Returns the memory of the session, with the scratch space.
+    pub fn workspace(self: &Arc<Self>) -> Workspace {
+        let scratch = self.gateway.database.scratch().clone();
+        Workspace { budget: self.budget.clone(), scratch, host: Some(self.clone()) }
+    }
+}
+
+impl Host for Identity {
+    fn block(&self, work: &mut dyn FnMut()) {
+        self.client.block(work);
+    }
+
+    fn check_interrupt(&self) -> Result<()> {
+        self.client.check_interrupt()
+    }
+
+    /// The default timeout is for statements that run away. One that keeps writing ends when the disks are full.
+    fn note_progress(&self) {
+        if self.has_default_timeout.load(Relaxed) {
+            self.client.renew_timeout();
+        }
+    }
 }
 
 /// The session as it was when a statement started.

@@ -3,13 +3,13 @@
 //!
 //! A [`Transaction`] reads at a snapshot and keeps its writes. Its commit is one write of the [`Store`], on the condition
 //! that nothing which it read has changed. It commits only if all that it has looked up in the catalog is still the same,
-//! so two definitions of an object are never in use at once. If one write is not enough, it locks its tables, and commits
-//! in many.
+//! so two definitions of an object are never in use at once. If one write is not enough, it stages its changes in many, and
+//! one write decides them.
 
 mod database;
-mod large_commit;
 pub mod mutant;
 mod span;
+mod stage;
 mod store;
 mod transaction;
 
@@ -17,12 +17,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sql_types::{Error, error};
 
-pub use database::{Database, Findings, Records, Temporaries};
+pub use database::{Database, Findings, Records, Snapshot, Temporaries};
 pub use span::Span;
+pub use stage::{Check, Intent, Locks, Owner, Stage, Staged};
 pub use store::{
-    ChangesPage, Condition, Event, Hold, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
+    Change, ChangesPage, Condition, Event, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
 };
-pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction};
+pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction, View};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]

@@ -54,16 +54,38 @@ mutants::mutants! {
     RepairHasNoMargin,
     /// A writer does not wait for the lock of a large commit.
     WriterIgnoresLock,
-    /// A large commit does not validate its reads.
-    ReadsAreNotValidated,
-    /// A large commit does not lock the tables that it has only read.
-    ReadTableIsNotLocked,
-    /// A locked table is read at the snapshot, and not at the timestamp of its lock.
-    LockedTableIsReadInPresent,
-    /// A chunk is applied without a condition.
+    /// A table is read although a large commit has locked it.
+    LockedTableIsRead,
+    /// A chunk of a large commit is applied without a condition.
     ChunkIsAppliedTwice,
-    /// A large commit is decided although it was aborted.
-    AbortedCommitIsDecided,
+    /// A staged commit does not validate the spans that it has read.
+    ReadsAreNotValidated,
+    /// A staged commit does not lock those spans.
+    SpanIsNotLocked,
+    /// A staged commit does not lock the parents of its rows.
+    ParentIsNotLocked,
+    /// A staged commit goes on although a key has failed its check.
+    StagedConflictIsIgnored,
+    /// A replay stages its changes under the number of the first attempt.
+    ReplayKeepsItsAttempt,
+    /// A staged commit is decided although its record has expired.
+    DecisionIgnoresRecord,
+    /// The record of a staged commit is deleted before all its intents are resolved.
+    RecordGoesBeforeIntents,
+    /// A staged commit keeps its locks while it waits for an older one.
+    YoungerWaitsWithLocks,
+    /// A replay that conflicts before its commit keeps the locks.
+    ReplayKeepsLocksForEver,
+    /// A replay gets the ids of a storage that an earlier attempt has filled.
+    ReplayReusesFilledStorage,
+    /// A load does not look for its keys in its earlier batches.
+    LoadMissesEarlierBatches,
+    /// The chunks of a large value are read at a fresh timestamp, and not at that of their row.
+    ChunksAreReadInPresent,
+    /// The chunks of a large value stay when it is replaced.
+    OldChunksStay,
+    /// A hold is released before the next one is taken.
+    HoldIsReleasedFirst,
     /// A commit tests nothing where it should test the barrier.
     CommitIgnoresBarrier,
     /// The barrier is raised after the commit of a schema change.

@@ -37,6 +37,15 @@ impl Span {
         if reverse { Self { end: after(next), ..self } } else { Self { start: next.clone(), ..self } }
     }
 
+    /// Returns what remains for a scan that has `rest` left of the first part of this span.
+    pub(crate) fn resume_from(&self, rest: Self, reverse: bool) -> Self {
+        if reverse {
+            Self { start: self.start.clone(), ..rest }
+        } else {
+            Self { end: self.end.clone(), ..rest }
+        }
+    }
+
     /// Returns the part that a scan has covered when `rest` remains.
     pub(crate) fn before(&self, rest: Option<&Self>, reverse: bool) -> Self {
         match rest {

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use sql_types::{Result, error};
 
 use crate::mutant::{Mutant, planted};
-use crate::{Span, conflict, unknown};
+use crate::{Owner, Span, Stage, Staged, conflict, unknown};
 
 /// An ordered store with snapshots and conditional writes.
 ///
@@ -65,8 +65,20 @@ pub trait Store: Send + Sync {
     /// Raises the barrier. Whoever still finds it lower has an earlier timestamp than any write that is sent afterwards.
     fn raise_barrier(&self, barrier: u64) -> BoxFuture<'_, Result<()>>;
 
-    /// Tries to keep a timestamp from getting too old, until the result is dropped.
-    fn hold(&self, timestamp: u64) -> Hold;
+    /// Takes locks for a staged commit. It may be repeated, and after an error some of the locks may have been taken.
+    fn stage(&self, stage: Stage) -> BoxFuture<'_, Result<Staged>>;
+
+    /// Renews the lease of a record that is still open.
+    fn keep_alive(&self, owner: Owner) -> BoxFuture<'_, Result<()>>;
+
+    /// Turns the first intents of a committed transaction in a span into versions. Returns what remains of the span.
+    fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>>;
+
+    /// Keeps a timestamp from getting too old for some time, and returns the id of that hold.
+    fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>>;
+
+    /// Ends a hold early.
+    fn release_hold(&self, hold: u64) -> BoxFuture<'_, Result<()>>;
 
     /// Waits for a transaction's turn at the start of a span. Returns a fresh timestamp, and what remains to be claimed.
     fn claim(
@@ -83,8 +95,8 @@ pub trait Store: Send + Sync {
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()>;
 }
 
-/// See [`Store::hold`].
-pub type Hold = Box<dyn Send + Sync>;
+/// A key with its new value, or with `None` to delete it.
+pub type Change = (Bytes, Option<Bytes>);
 
 /// How often a write of unknown outcome is asked about, and the pause between two questions.
 const SETTLE_TRIES: u32 = 3;
@@ -108,16 +120,22 @@ impl dyn Store + '_ {
     /// Applies a write, and returns its timestamp. Fails with a conflict if it was rejected, and with `08007` if nobody
     /// can tell.
     pub(crate) async fn commit(&self, write: Write) -> Result<u64> {
+        self.try_commit(write).await?.map_err(|_| conflict())
+    }
+
+    /// Like `commit`, but returns the transaction whose lock is in the way, if one is.
+    pub(crate) async fn try_commit(&self, write: Write) -> Result<Result<u64, Owner>> {
         let name = match self.write(write).await? {
-            Outcome::Applied(timestamp) => return Ok(timestamp),
+            Outcome::Applied(timestamp) => return Ok(Ok(timestamp)),
+            Outcome::Locked(owner) => return Ok(Err(owner)),
             Outcome::Rejected => return Err(conflict()),
             Outcome::Unknown(_) if planted(Mutant::UnknownOutcomeIsReplayed) => return Err(conflict()),
             Outcome::Unknown(name) => name.ok_or_else(unknown)?,
         };
         for _ in 0..SETTLE_TRIES {
             match self.settle(name.clone()).await {
-                Ok(Outcome::Applied(timestamp)) => return Ok(timestamp),
-                Ok(Outcome::Rejected) => return Err(conflict()),
+                Ok(Outcome::Applied(timestamp)) => return Ok(Ok(timestamp)),
+                Ok(Outcome::Rejected | Outcome::Locked(_)) => return Err(conflict()),
                 Ok(Outcome::Unknown(_)) => return Err(unknown()),
                 Err(_) => self.sleep(SETTLE_PAUSE).await,
             }
@@ -187,7 +205,7 @@ impl dyn Store + '_ {
     }
 }
 
-/// The limits of one write, and the timeout for other gateways.
+/// The limits of one write, and the timers of a gateway.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The bytes of a key.
@@ -198,8 +216,10 @@ pub struct Limits {
     pub request_bytes: usize,
     /// The number of changes, and separately that of conditions.
     pub operations: usize,
-    /// How long the owner of a large commit or of a build may be silent before others take over.
+    /// How long a gateway that runs a build may be silent before others take over. The other timers follow from this.
     pub silence: Duration,
+    /// How long a snapshot is kept readable.
+    pub snapshot_age: Duration,
     /// How often in a row a gateway must be the only one to draw from a sequence before it prefetches values.
     pub solo_draws: u32,
 }
@@ -213,6 +233,7 @@ impl Default for Limits {
             request_bytes: 4 << 20,
             operations: 10_000,
             silence: Duration::from_secs(5),
+            snapshot_age: Duration::from_hours(24),
             solo_draws: 128,
         }
     }
@@ -284,17 +305,19 @@ pub struct Write {
     /// The conditions.
     pub conditions: Vec<Condition>,
     /// Distinct keys, each with its new value, or with `None` to delete it.
-    pub changes: Vec<(Bytes, Option<Bytes>)>,
+    pub changes: Vec<Change>,
     /// The transaction that it commits.
     pub priority: Option<Priority>,
     /// Whether freeing space depends on it. Full disks accept a limited amount of such writes.
     pub frees_space: bool,
+    /// If present, the keys that it sets are deleted after this time without a keep-alive.
+    pub lease: Option<Duration>,
 }
 
 impl Write {
     /// Returns a write that belongs to no transaction, and that full disks should accept.
-    pub(crate) fn freeing_space(conditions: Vec<Condition>, changes: Vec<(Bytes, Option<Bytes>)>) -> Self {
-        Self { conditions, changes, priority: None, frees_space: true }
+    pub(crate) fn freeing_space(conditions: Vec<Condition>, changes: Vec<Change>) -> Self {
+        Self { conditions, changes, frees_space: true, ..Self::default() }
     }
 
     fn asking_clock(mut self) -> Self {
@@ -335,6 +358,8 @@ pub enum Outcome {
     Applied(u64),
     /// It was not applied and never will be, usually because a condition did not hold.
     Rejected,
+    /// It was not applied, because the lock of a staged commit is in the way.
+    Locked(Owner),
     /// It may have been applied, or may still be. If it has a name, [`Store::settle`] can ask again.
     Unknown(Option<String>),
 }

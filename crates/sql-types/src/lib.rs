@@ -9,6 +9,7 @@ mod memory;
 mod names;
 pub mod network;
 pub mod numeric;
+pub mod packed;
 pub mod row;
 mod state;
 pub mod text;

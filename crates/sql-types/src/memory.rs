@@ -8,6 +8,8 @@ use crate::{Result, error};
 
 /// Whoever has more bytes than this must leave an eighth of the gateway's budget to the others.
 const MODEST_BYTES: usize = 256 << 10;
+/// Whoever can spill may still have this fraction of the budget when memory is short, or its runs would be tiny.
+const LEAST_SHARE: usize = 64;
 
 /// A number of bytes that may be in use at once. Clones share it.
 #[derive(Clone, Debug)]
@@ -19,27 +21,32 @@ struct Account {
     limit: usize,
     used: AtomicUsize,
     parent: Option<Budget>,
+    /// For a cursor, the share that its memory will count against between fetches.
+    idle: Option<Budget>,
 }
 
 impl Budget {
+    fn with(owner: &'static str, limit: usize, parent: Option<&Self>, idle: Option<&Self>) -> Self {
+        Self(Arc::new(Account { owner, limit, used: 0.into(), parent: parent.cloned(), idle: idle.cloned() }))
+    }
+
     /// Returns the budget of a gateway.
     #[must_use]
     pub fn new(limit: usize) -> Self {
-        Self(Arc::new(Account { owner: "All sessions together", limit, used: 0.into(), parent: None }))
+        Self::with("All sessions together", limit, None, None)
     }
 
     /// Returns the budget of one session: half of this one, against which it also counts.
     #[must_use]
     pub fn for_session(&self) -> Self {
-        let (limit, parent) = (self.0.limit / 2, Some(self.clone()));
-        Self(Arc::new(Account { owner: "One session", limit, used: 0.into(), parent }))
+        Self::with("One session", self.0.limit / 2, Some(self), None)
     }
 
-    /// Returns a budget that tells how much of a session's memory one cursor uses. It adds no limit of its own.
+    /// Returns a budget that tells how much of a session's memory one cursor uses. It adds no limit of its own, but the
+    /// cursor spills sooner the more of the `idle` share is taken.
     #[must_use]
-    pub fn for_cursor(&self) -> Self {
-        let Account { owner, limit, .. } = *self.0;
-        Self(Arc::new(Account { owner, limit, used: 0.into(), parent: Some(self.clone()) }))
+    pub fn for_cursor(&self, idle: &Self) -> Self {
+        Self::with(self.0.owner, self.0.limit, Some(self), Some(idle))
     }
 
     /// Returns the share of a gateway's budget that idle cursors may hold. It is counted separately.
@@ -47,8 +54,7 @@ impl Budget {
     /// Large cursors can use seven eighths of the share, which is as much as one session may use.
     #[must_use]
     pub fn for_idle_cursors(&self) -> Self {
-        let limit = self.0.limit / 7 * 4;
-        Self(Arc::new(Account { owner: "Idle cursors", limit, used: 0.into(), parent: None }))
+        Self::with("Idle cursors", self.0.limit / 7 * 4, None, None)
     }
 
     /// Returns a reservation of no bytes.
@@ -63,9 +69,21 @@ impl Budget {
         self.0.used.load(Relaxed)
     }
 
+    /// Returns the bytes that may be in use.
+    #[must_use]
+    pub fn limit(&self) -> usize {
+        self.0.limit
+    }
+
+    /// Returns whether so many bytes are free beyond the quarter that is left to those who cannot spill.
+    fn has_spare(&self, bytes: usize) -> bool {
+        self.used().saturating_add(bytes) <= self.0.limit / 4 * 3
+            && self.0.parent.iter().chain(&self.0.idle).all(|other| other.has_spare(bytes))
+    }
+
     /// Takes bytes for somebody who already `holds` some.
     fn take(&self, bytes: usize, holds: usize) -> Result<()> {
-        let Account { owner, limit, used, parent } = &*self.0;
+        let Account { owner, limit, used, parent, .. } = &*self.0;
         let is_modest = holds.saturating_add(bytes) <= MODEST_BYTES;
         let room = if parent.is_none() && !is_modest { limit - limit / 8 } else { *limit };
         let taken =
@@ -109,6 +127,15 @@ impl Reservation {
         Ok(())
     }
 
+    /// Reserves more bytes for an owner that spills if this returns false. Such an owner leaves at least as much spare
+    /// memory as it has, so that the next one gets some too.
+    #[must_use]
+    pub fn grow_if_spare(&mut self, bytes: usize) -> bool {
+        let total = self.bytes.saturating_add(bytes);
+        (total <= self.budget.limit() / LEAST_SHARE || self.budget.has_spare(total.saturating_add(bytes)))
+            && self.grow(bytes).is_ok()
+    }
+
     /// Gives back up to `bytes`.
     pub fn shrink(&mut self, bytes: usize) {
         let bytes = bytes.min(self.bytes);
@@ -139,5 +166,17 @@ mod tests {
         while first.grow(1024).is_ok() | second.grow(1024).is_ok() {}
         assert_eq!(gateway.used(), 14 << 20);
         assert!(third.grow(MODEST_BYTES).is_ok() && third.grow(1).is_err());
+    }
+
+    #[test]
+    fn those_who_can_spill_leave_room_for_those_who_cannot() {
+        let session = Budget::new(128 << 20).for_session();
+        let owners = [(); 8].map(|()| {
+            let mut memory = session.reserve();
+            while memory.grow_if_spare(1 << 18) {}
+            memory
+        });
+        assert_eq!(owners.each_ref().map(|memory| memory.bytes() >> 20), [24, 12, 6, 3, 1, 1, 1, 1]);
+        assert_eq!(session.reserve().grow(14 << 20), Ok(()));
     }
 }

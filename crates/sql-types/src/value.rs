@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -9,6 +11,10 @@ use serde::{Deserialize, Serialize};
 use crate::datetime::{Date, Interval, Time, Timestamp};
 use crate::json::Json;
 use crate::{Error, Numeric, Result, Type, error};
+
+const LEAST_MAX_BYTES: usize = 16 << 20;
+/// See [`Value::max_bytes`]. It is set once, when the program starts.
+static MAX_BYTES: AtomicUsize = AtomicUsize::new(LEAST_MAX_BYTES);
 
 /// A value of any type. Clones are cheap.
 ///
@@ -99,8 +105,17 @@ macro_rules! accessors {
 }
 
 impl Value {
-    /// The size of the largest value that a function may return, in bytes. It equals that of a message.
-    pub const MAX_BYTES: usize = 16 << 20;
+    /// Returns the size of the largest value, in bytes.
+    #[must_use]
+    pub fn max_bytes() -> usize {
+        MAX_BYTES.load(Relaxed)
+    }
+
+    /// Adapts that size to the memory of the process. Functions make several copies of a value before any budget counts
+    /// it, so a larger value could get the whole process killed.
+    pub fn set_max_bytes_for(memory_bytes: usize) {
+        MAX_BYTES.store((memory_bytes / 16).clamp(LEAST_MAX_BYTES, 1 << 30), Relaxed);
+    }
 
     accessors! {
         as_bool -> bool: Self::Bool(value) => *value;
@@ -145,7 +160,7 @@ impl Value {
         Self::Array(Arc::new(Array::new(1, elements.into_iter().collect())))
     }
 
-    /// Like [`Value::array`], but stops at the first error, and refuses an array beyond [`Value::MAX_BYTES`].
+    /// Like [`Value::array`], but stops at the first error, and refuses an array beyond [`Value::max_bytes`].
     pub fn try_array(elements: impl IntoIterator<Item = Result<Self>>) -> Result<Self> {
         Self::try_array_from(1, elements)
     }
@@ -169,11 +184,12 @@ impl Value {
         Ok(Self::Array(Arc::new(Array::new(lower_bound, all))))
     }
 
-    /// Refuses a value of more than [`Value::MAX_BYTES`].
+    /// Refuses a value of more than [`Value::max_bytes`].
     pub fn check_size(bytes: usize) -> Result<()> {
-        if bytes > Self::MAX_BYTES {
+        if bytes > Self::max_bytes() {
             return Err(error!(PROGRAM_LIMIT_EXCEEDED, "value is too large")
-                .with_detail(format!("A value may take up to {} MiB.", Self::MAX_BYTES >> 20)));
+                .with_detail(format!("A value may take up to {} MiB.", Self::max_bytes() >> 20))
+                .with_hint("The limit is a sixteenth of --memory-bytes of kv-sql, up to 1 GiB."));
         }
         Ok(())
     }

@@ -71,6 +71,33 @@ impl Request {
         decoded.unwrap_or_else(|error| Self::Malformed(kind, error))
     }
 
+    /// Appends a body from which [`Request::decode`] gives this message again. It returns `None` for a message that is
+    /// not part of a statement, or that was not decoded.
+    pub fn encode(&self, out: &mut Vec<u8>) -> Option<()> {
+        let mut string =
+            |prefix: &[u8], text: &str| out.extend([prefix, text.as_bytes(), &[0]].into_iter().flatten());
+        match self {
+            Self::Query(text) => string(b"", text),
+            Self::Parse(Parse { name, text, types }) => {
+                [name, &**text].into_iter().for_each(|text| string(b"", text));
+                out.extend((types.len() as u16).to_be_bytes());
+                out.extend(types.iter().flat_map(|oid| oid.to_be_bytes()));
+            }
+            Self::Bind(bind) => out.extend_from_slice(&bind.parameters.body),
+            Self::Describe(Target::Statement(name)) | Self::Close(Target::Statement(name)) => {
+                string(b"S", name)
+            }
+            Self::Describe(Target::Portal(name)) | Self::Close(Target::Portal(name)) => string(b"P", name),
+            Self::Execute(Execute { portal, limit }) => {
+                string(b"", portal);
+                out.extend((limit.unwrap_or(0) as u32).to_be_bytes());
+            }
+            Self::Flush | Self::Sync => {}
+            _ => return None,
+        }
+        Some(())
+    }
+
     /// Returns the type of the message.
     #[must_use]
     pub fn kind(&self) -> Kind {
@@ -237,6 +264,23 @@ mod tests {
         let bodies = (0..BIND.len()).map(|length| BIND[..length].to_vec()).chain([[BIND, b"\0"].concat()]);
         for body in bodies {
             assert!(matches!(Request::decode(Kind::Bind, body.into()), Request::Malformed(Kind::Bind, _)));
+        }
+    }
+
+    #[test]
+    fn the_messages_of_statements_are_encoded_as_they_came() {
+        for (kind, body) in [
+            (Kind::Query, &b"SELECT 1\0"[..]),
+            (Kind::Parse, b"s\0SELECT $1\0\0\x01\0\0\0\x17"),
+            (Kind::Bind, BIND),
+            (Kind::Describe, b"Ss\0"),
+            (Kind::Close, b"Pp\0"),
+            (Kind::Execute, b"p\0\0\0\0\x07"),
+            (Kind::Sync, b""),
+        ] {
+            let mut encoded = Vec::new();
+            assert_eq!(Request::decode(kind, body.into()).encode(&mut encoded), Some(()));
+            assert_eq!(encoded, body);
         }
     }
 

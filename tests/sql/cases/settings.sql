@@ -98,8 +98,6 @@ SET standard_conforming_strings = off;
 SET bytea_output = 'escape';
 SET ROLE somebody;
 -- unsupported
-SET TRANSACTION SNAPSHOT '1';
--- unsupported
 SET transaction_timeout = '1s';
 -- unsupported
 SET wal_sender_timeout = 0;

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use md5::{Digest, Md5};
+use sql_spill::Limits;
 
 use crate::oracle::{empty_database, has_inner_query, is_ordered};
 use crate::script::{Statement, statements};
@@ -44,8 +45,8 @@ pub async fn check_postgres(postgres: &Postgres, script: &Path) -> Vec<String> {
 
 /// Runs a script on a gateway in this process, and returns the differences from its recording.
 #[must_use]
-pub fn check_in_process(script: &Path) -> Vec<String> {
-    run_in_process(BUDGET_BYTES, async |connect| {
+pub fn check_in_process(script: &Path, scratch: Limits) -> Vec<String> {
+    run_in_process(BUDGET_BYTES, scratch, async |connect| {
         let (mut client, mut responses, mut problems) = (connect(), Vec::new(), Vec::new());
         // On the real servers, scripts also run in a schema that was created again, with other privileges.
         assert_eq!(client.query("DROP SCHEMA public; CREATE SCHEMA public").await.failure, None);
@@ -165,7 +166,7 @@ mod tests {
     use super::*;
 
     fn run(sql: &str) -> Response {
-        run_in_process(BUDGET_BYTES, async |connect| connect().query(sql).await)
+        run_in_process(BUDGET_BYTES, Limits::new(u64::MAX), async |connect| connect().query(sql).await)
     }
 
     #[test]

@@ -119,12 +119,8 @@ async fn only_what_exceeds_the_limits_of_the_cluster_is_refused() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let mut a = gateway.connect().await;
     a.rows("CREATE TABLE t (id int PRIMARY KEY, s text)").await;
-    for sql in [
-        "INSERT INTO t VALUES (1, repeat('x', 2000000))",
-        "CREATE TABLE k (s text PRIMARY KEY); INSERT INTO k VALUES (repeat('x', 5000))",
-    ] {
-        assert_eq!(state(&mut a, sql).await, "54000", "{sql}");
-    }
+    let long_key = "CREATE TABLE k (s text PRIMARY KEY); INSERT INTO k VALUES (repeat('x', 5000))";
+    assert_eq!(state(&mut a, long_key).await, "54000");
     a.rows("INSERT INTO t SELECT generate_series(1, 20100)").await;
     // It reads more keys than the cluster tests for one write.
     a.rows("UPDATE t SET s = '' WHERE id % 20000 = 0").await;

@@ -124,7 +124,7 @@ async fn what_is_written_is_read_again() {
 
 #[tokio::test]
 async fn an_endless_line_is_refused() {
-    let (_cluster, gateway) = Gateway::with_node(&[]).await;
+    let (_cluster, gateway) = Gateway::with_node(&["--memory-bytes", "256MiB"]).await;
     let mut connection = gateway.connect().await;
     connection.rows("CREATE TABLE t (id int)").await;
     assert_eq!(connection.copy("COPY t FROM STDIN", &vec![b'x'; 17 << 20]).await.state(), Some("54000"));

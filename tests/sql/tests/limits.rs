@@ -19,7 +19,8 @@ fn status(gateway: &Gateway, name: &str) -> u64 {
 
 /// Starts a gateway that dies if it maps much more than its memory.
 async fn capped() -> (Cluster, Gateway) {
-    let (cluster, gateway) = Gateway::with_node(&["--memory-bytes", &format!("{MEMORY_MIB}MiB")]).await;
+    let flags = ["--memory-bytes", &format!("{MEMORY_MIB}MiB"), "--scratch-bytes", "100MiB"];
+    let (cluster, gateway) = Gateway::with_node(&flags).await;
     // Stacks and the reserve of the allocator count too, although they are hardly used.
     let cap = Some((status(&gateway, "VmData") + 2 * MEMORY_MIB) << 20);
     prlimit(Pid::from_raw(gateway.id().cast_signed()), Resource::Data, Rlimit { current: cap, maximum: cap })
@@ -44,11 +45,11 @@ async fn large_statements_are_refused_within_the_memory() {
     let wide = format!("SELECT repeat('x', 1000) || g AS s FROM {ENDLESS}");
     let chain = list(900, |n| format!("a{} AS MATERIALIZED (SELECT x + 1 AS x FROM a{n})", n + 1));
     for (sql, state) in [
-        (format!("{wide} ORDER BY 1"), "53200"),
-        (format!("{wide} GROUP BY 1"), "53200"),
-        (format!("SELECT count(*) FROM ({wide}) a JOIN ({wide}) b USING (s)"), "53200"),
-        (format!("SELECT count(DISTINCT s) FROM ({wide}) a"), "53200"),
-        (format!("DECLARE c CURSOR WITH HOLD FOR {wide}"), "53200"),
+        (format!("{wide} ORDER BY 1"), "53400"),
+        (format!("{wide} GROUP BY 1"), "53400"),
+        (format!("SELECT count(*) FROM ({wide}) a JOIN ({wide}) b USING (s)"), "53400"),
+        (format!("SELECT count(DISTINCT s) FROM ({wide}) a"), "53400"),
+        (format!("DECLARE c CURSOR WITH HOLD FOR {wide}"), "53400"),
         (format!("SELECT string_agg(s, ',') FROM ({wide}) a"), "54000"),
         (format!("SELECT array_agg(s) FROM ({wide}) a"), "54000"),
         (format!("SELECT {values} FROM {ENDLESS}"), "53200"),

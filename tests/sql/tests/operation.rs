@@ -36,6 +36,7 @@ async fn mistakes_are_explained() {
         (["--listen", &gateway.address.to_string()], "choose another port"),
         (["--listen", "0.0.0.0:0"], "not a loopback address"),
         (["--memory-bytes", "1MiB"], "at least 64MiB"),
+        (["--scratch-dir", "missing"], "--scratch-dir"),
         (["--tls-ca-file", "missing.pem"], "missing.pem"),
     ] {
         let (code, message) = failure(&cluster, &flags).await;

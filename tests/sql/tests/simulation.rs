@@ -17,7 +17,11 @@ fn gateways_are_strictly_serializable_under_faults() {
     assert!(tally.commits > tally.transactions / 5, "{tally}");
     assert!(tally.conflicts > 0 && tally.unknown > 0 && tally.deaths > 0 && tally.build_steps > 0, "{tally}");
     assert!(
-        tally.large_commits > 0 && tally.aborted > 0 && tally.takeovers > 0 && tally.spills > 0,
+        tally.staged_commits > 0
+            && tally.aborted > 0
+            && tally.takeovers > 0
+            && tally.loads > 0
+            && tally.spilled > 0,
         "{tally}"
     );
 }

@@ -35,7 +35,7 @@ pub use signal::signal;
 pub use tokens::Issuer;
 pub use tool::tool_folder;
 
-/// Returns whether the tests that fill disks run at full length, as in `make test-disks`.
+/// Returns whether the tests that fill disks or tables run at full length, as in `make test-disks`.
 #[must_use]
 pub fn at_full_length() -> bool {
     std::env::var_os("KVCLUSTER_FULL_LENGTH").is_some()

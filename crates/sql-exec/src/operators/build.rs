@@ -1,6 +1,6 @@
 //! Chooses the executor for each operator of a plan.
 
-use sql_ir::{Expr, Operator, Plan};
+use sql_ir::{Expr, Materialize, Operator, Plan};
 use sql_types::{Error, Result};
 
 use super::Node;
@@ -17,6 +17,7 @@ use super::project::Project;
 use super::recursion::Recursion;
 use super::scan::{PointScan, SpanScan};
 use super::set::{Append, Distinct, SetOp};
+use super::sieve::Rule;
 use super::sort::Sort;
 use super::source::{Functions, SystemScan, Values, Writing};
 use super::window::Window;
@@ -57,8 +58,8 @@ pub(crate) fn build<'p>(plan: &'p Plan, operator: &'p Operator) -> Result<Node<'
         Operator::Materialize(cache) => {
             evaluating(Materializing::new(plan, cache), waits(plan, cache.keys.iter().chain(&cache.probes)))
         }
-        Operator::Join { left, right, outer } => {
-            Box::new(NestedLoop::new(build(left)?, build(right)?, outer.as_deref()))
+        Operator::Join { left, right, outer, columns } => {
+            Box::new(NestedLoop::new(build(left)?, columns, build(right)?, cache_of(right), outer.as_deref()))
         }
         Operator::Lookup(lookup) => {
             evaluating(LookupJoin::new(build(&lookup.left)?, lookup), waits(plan, &lookup.condition))
@@ -69,7 +70,7 @@ pub(crate) fn build<'p>(plan: &'p Plan, operator: &'p Operator) -> Result<Node<'
         }
         Operator::Group(group) => {
             let grouping = Grouping::new(build(&group.input)?, group);
-            let waits = grouping.sorts_arguments() || waits(plan, grouping.exprs());
+            let waits = waits(plan, grouping.exprs());
             evaluating(grouping, waits)
         }
         Operator::Window { input, ranking, partition, order, result } => {
@@ -79,18 +80,30 @@ pub(crate) fn build<'p>(plan: &'p Plan, operator: &'p Operator) -> Result<Node<'
         Operator::Sort { input, keys, limit, presorted, columns } => {
             Box::new(Sort::new(input, keys, *limit, *presorted, columns))
         }
-        Operator::Distinct { input, keys } => {
-            evaluating(Distinct::new(build(input)?, keys), waits(plan, keys))
+        Operator::Distinct { input, keys, columns } => {
+            evaluating(Distinct::new(build(input)?, keys, columns), waits(plan, keys))
         }
         Operator::Append(inputs) => Box::new(Append::new(inputs.iter().map(build).collect::<Result<_>>()?)),
-        Operator::SetOp { intersect, all, inputs, columns } => {
-            Box::new(SetOp::new(build(&inputs[0])?, &inputs[1], *intersect, *all, columns))
-        }
+        Operator::SetOp { intersect, all, inputs, columns } => Box::new(SetOp::new(
+            build(&inputs[0])?,
+            &inputs[1],
+            Rule { intersect: *intersect, all: *all },
+            columns,
+        )),
         Operator::Recursion { all, inputs, columns, previous } => {
             Box::new(Recursion::new(build(&inputs[0])?, build(&inputs[1])?, *all, columns, previous))
         }
         Operator::Claim { input, keys, columns } => Box::new(Claim::new(build(input)?, keys, columns)),
     })
+}
+
+/// Returns the cache that the right side of a join looks into for each row on the left, if that is all that it reads.
+fn cache_of(right: &Operator) -> Option<&Materialize> {
+    match right {
+        Operator::Materialize(cache) => Some(cache),
+        Operator::Filter { input, .. } => cache_of(input),
+        _ => None,
+    }
 }
 
 fn waits<'e>(plan: &Plan, exprs: impl IntoIterator<Item = &'e Expr>) -> bool {

@@ -1,17 +1,18 @@
 //! `FOR UPDATE`.
 
 use sql_ir::Var;
+use sql_spill::Queue;
 use sql_types::{Result, Value};
 
 use super::batch_size::BatchSize;
-use super::{Executor, Loading, Next, Node, RowBuffer};
-use crate::context::Context;
+use super::{Executor, Loading, Next, Node};
+use crate::context::{Context, size_of_row};
 
 pub(super) struct Claim<'p> {
     input: Node<'p>,
     keys: &'p [Var],
     columns: &'p [Var],
-    claimed: Option<RowBuffer>,
+    claimed: Option<Queue<Vec<Value>>>,
     has_input_ended: bool,
 }
 
@@ -21,8 +22,8 @@ impl<'p> Claim<'p> {
     }
 
     async fn claim_batch(&mut self, cx: &mut Context<'_>) -> Result<()> {
-        let (mut rows, mut wanted) = (RowBuffer::new(cx.budget), Vec::new());
-        while rows.len() < BatchSize::FIRST_ROWS && rows.bytes() < BatchSize::MAX_BYTES {
+        let (mut rows, mut wanted, mut bytes) = (Queue::new(cx.workspace()), Vec::new(), 0);
+        while rows.len() < BatchSize::FIRST_ROWS as u64 && bytes < BatchSize::MAX_BYTES {
             if !cx.next(&mut *self.input).await? {
                 self.has_input_ended = true;
                 break;
@@ -32,7 +33,9 @@ impl<'p> Claim<'p> {
                     wanted.push(key.clone());
                 }
             }
-            rows.push(cx.save(self.columns).into())?;
+            let row = cx.save(self.columns);
+            bytes += size_of_row(&row);
+            rows.push(row.into())?;
         }
         wanted.sort();
         wanted.dedup();
@@ -46,7 +49,7 @@ impl<'p> Claim<'p> {
 
 impl Executor for Claim<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
-        let Some(row) = self.claimed.as_mut().and_then(RowBuffer::pop) else {
+        let Some(row) = self.claimed.as_mut().map_or(Ok(None), Queue::pop)? else {
             return Ok(if self.has_input_ended { Next::Done } else { Next::EndOfBatch });
         };
         cx.restore(self.columns, row);

@@ -1,125 +1,119 @@
 //! `FULL JOIN`.
 
-use std::collections::BTreeMap;
-
 use sql_ir::FullJoin;
+use sql_spill::Queue;
 use sql_types::{Reservation, Result, Value};
 
 use super::evaluating::Evaluating;
-use super::{Loading, Next, Node, RowBuffer, build};
-use crate::context::{Context, Row, size_of_row};
+use super::hash_table::{Bucket, Builder, HashTable};
+use super::probe::Prober;
+use super::{Loading, Next, Node, build};
+use crate::context::Context;
 
 pub(super) struct FullHashJoin<'p> {
-    left: Node<'p>,
+    left: Prober<'p>,
     join: &'p FullJoin,
-    stage: Stage,
+    right: Option<Right>,
 }
 
-enum Stage {
-    New,
-    Probing(Table),
-    /// The left side has ended, and these rows on the right have had no match.
-    Unmatched(RowBuffer),
-}
-
-struct Table {
-    /// The rows on the right, and whether each has had a match.
-    rows: Vec<(Row, bool)>,
-    positions: BTreeMap<Row, Vec<usize>>,
-    /// The rows on the right that have yet to be tried with the row on the left.
-    candidates: std::vec::IntoIter<usize>,
+struct Right {
+    /// Each row ends with its number. It is `None` once the left side has ended.
+    table: Option<HashTable>,
+    /// The rows once more, for finding those without a match.
+    rows: Queue<Vec<Value>>,
+    /// A bit for each row, which says whether it has had a match.
+    matched: Vec<u64>,
+    _memory: Reservation,
+    /// The rows that have yet to be tried with the row on the left.
+    candidates: Bucket,
     /// Whether the row on the left has yet to be returned.
     is_owed: bool,
-    memory: Reservation,
 }
 
 impl<'p> FullHashJoin<'p> {
     pub fn new(left: Node<'p>, join: &'p FullJoin) -> Self {
-        Self { left, join, stage: Stage::New }
+        Self { left: Prober::new(left, &join.left_columns, &join.probes), join, right: None }
     }
+}
+
+/// Returns the position of a row's word in [`Right::matched`], and its bit.
+fn place(number: &Value) -> Result<(usize, u64)> {
+    number.as_int().map(|number| (number as usize / 64, 1 << (number % 64)))
 }
 
 impl Evaluating for FullHashJoin<'_> {
     async fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
-        let join = self.join;
-        while let Stage::Probing(table) = &mut self.stage {
-            while let Some(&position) = table.candidates.as_slice().first() {
-                if cx.is_turn_over() {
-                    return Ok(Next::EndOfTurn);
-                }
-                cx.count_step();
-                table.candidates.next();
-                let (row, is_matched) = &mut table.rows[position];
-                cx.restore(&join.right_columns, row.iter().cloned());
-                if cx.passes(&join.condition).await? {
-                    (*is_matched, table.is_owed) = (true, false);
+        let (join, Some(right)) = (self.join, &mut self.right) else { return Ok(Next::EndOfBatch) };
+        let mut number = Value::Null;
+        while !cx.is_turn_over() {
+            cx.count_step();
+            let Some(table) = &right.table else {
+                let Some(row) = right.rows.pop()? else { return Ok(Next::Done) };
+                let (word, bit) = place(row.last().unwrap_or(&Value::Null))?;
+                if right.matched[word] & bit == 0 {
+                    cx.clear(&join.left_columns);
+                    cx.restore(&join.right_columns, row);
                     return Ok(Next::Row);
                 }
-            }
-            if std::mem::take(&mut table.is_owed) {
+                continue;
+            };
+            if right.candidates.next(&join.right_columns, Some(&mut number), cx)? {
+                if cx.passes(&join.condition).await? {
+                    let (word, bit) = place(&number)?;
+                    right.matched[word] |= bit;
+                    right.is_owed = false;
+                    return Ok(Next::Row);
+                }
+            } else if std::mem::take(&mut right.is_owed) {
                 cx.clear(&join.right_columns);
                 return Ok(Next::Row);
-            }
-            if pull!(self.left, cx) {
-                let probe = cx.eval_all(&join.probes).await?;
-                table.candidates = table.positions.get(&probe).cloned().unwrap_or_default().into_iter();
-                table.is_owed = true;
             } else {
-                self.stage = Stage::Unmatched(table.take_unmatched(cx)?);
+                match self.left.next_row(table.run().is_some(), cx)? {
+                    Next::Row => {
+                        right.is_owed = true;
+                        right.candidates = match self.left.bucket.take() {
+                            Some(bucket) => bucket,
+                            None => table.find(&cx.eval_all(&join.probes).await?, cx)?,
+                        };
+                    }
+                    Next::Done => (right.table, right.candidates) = (None, Bucket::Empty),
+                    pause => return Ok(pause),
+                }
             }
         }
-        let Stage::Unmatched(rows) = &mut self.stage else { return Ok(Next::EndOfBatch) };
-        let Some(row) = rows.pop() else { return Ok(Next::Done) };
-        cx.clear(&join.left_columns);
-        cx.restore(&join.right_columns, row);
-        Ok(Next::Row)
+        Ok(Next::EndOfTurn)
     }
 
     fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
-        if !matches!(self.stage, Stage::New) {
-            return self.left.next_batch(cx);
-        }
         Box::pin(async move {
-            self.stage = Stage::Probing(Table::read(self.join, cx).await?);
-            Ok(())
+            match &self.right {
+                Some(right) => {
+                    self.left.next_batch(right.table.as_ref().and_then(HashTable::run).cloned(), cx).await
+                }
+                None => Right::read(self.join, cx).await.map(|right| self.right = Some(right)),
+            }
         })
     }
 
     fn rewind(&mut self) {
-        self.stage = Stage::New;
+        self.right = None;
         self.left.rewind();
     }
 }
 
-impl Table {
+impl Right {
     async fn read(join: &FullJoin, cx: &mut Context<'_>) -> Result<Self> {
-        let mut table = Self {
-            rows: Vec::new(),
-            positions: BTreeMap::new(),
-            candidates: Default::default(),
-            is_owed: false,
-            memory: cx.budget.reserve(),
-        };
-        let mut right = build(cx.plan, &join.right)?;
-        while cx.next(&mut *right).await? {
-            let (key, row) = (cx.eval_all(&join.keys).await?, cx.save(&join.right_columns));
-            table.memory.grow(size_of_row(&key) + size_of_row(&row))?;
-            if !key.iter().any(Value::is_null) {
-                table.positions.entry(key).or_default().push(table.rows.len());
-            }
-            table.rows.push((row, false));
+        let (mut table, mut rows) = (Builder::new(cx.workspace()), Queue::new(cx.workspace()));
+        let mut input = build(cx.plan, &join.right)?;
+        while cx.next(&mut *input).await? {
+            let (key, mut row) = (cx.eval_all(&join.keys).await?, Vec::from(cx.save(&join.right_columns)));
+            row.push(Value::Int(rows.len().cast_signed()));
+            table.add(key, row[..].into())?;
+            rows.push(row)?;
         }
-        Ok(table)
-    }
-
-    fn take_unmatched(&mut self, cx: &Context<'_>) -> Result<RowBuffer> {
-        let mut unmatched = RowBuffer::new(cx.budget);
-        for (row, is_matched) in self.rows.drain(..) {
-            self.memory.shrink(size_of_row(&row));
-            if !is_matched {
-                unmatched.push(row.into())?;
-            }
-        }
-        Ok(unmatched)
+        let (words, mut memory) = ((rows.len() as usize).div_ceil(64), cx.budget.reserve());
+        memory.grow(words * size_of::<u64>())?;
+        let (table, matched) = (Some(table.finish()?), vec![0; words]);
+        Ok(Self { table, rows, matched, _memory: memory, candidates: Bucket::Empty, is_owed: false })
     }
 }

@@ -1,26 +1,33 @@
-//! Keeps rows in memory, by their keys. Under a join, this is a hash join.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+//! Keeps rows by their keys. Under a join, this is a hash join.
 
 use sql_ir::{Materialize, Plan};
-use sql_types::{Reservation, Result, Value};
+use sql_spill::Run;
+use sql_types::{Result, Value};
 
 use super::evaluating::Evaluating;
+use super::hash_table::{Bucket, Builder, HashTable};
 use super::{Loading, Next, Node, build};
-use crate::context::{Context, Row, size_of_row};
+use crate::context::{Context, Row};
 
 /// What a statement keeps for one cache, from one run of its operator to the next.
 #[derive(Default)]
 pub(crate) struct CacheSlot {
     /// The values of the outer variables in the last run, if there was one.
     outer: Option<Row>,
-    contents: Option<Contents>,
+    table: Option<HashTable>,
+    /// The rows for the next run, if the join above has already found them.
+    offered: Option<Bucket>,
 }
 
-struct Contents {
-    buckets: BTreeMap<Row, Arc<Vec<Row>>>,
-    memory: Reservation,
+impl CacheSlot {
+    /// Returns the run with its rows, if they have spilled.
+    pub(super) fn run(&self) -> Option<&Run> {
+        self.table.as_ref()?.run()
+    }
+
+    pub(super) fn offer(&mut self, bucket: Bucket) {
+        self.offered = Some(bucket);
+    }
 }
 
 pub(super) struct Materializing<'p> {
@@ -33,10 +40,7 @@ enum Stage<'p> {
     New,
     /// It looks for its bucket, once the cache is filled.
     Probing,
-    Bucket {
-        rows: Arc<Vec<Row>>,
-        position: usize,
-    },
+    Bucket(Bucket),
     /// It reads the input itself, and evaluates the probes once they are needed.
     Through {
         input: Node<'p>,
@@ -51,13 +55,16 @@ impl<'p> Materializing<'p> {
 
     /// Empties the cache if an outer variable has changed, and chooses where this run gets its rows.
     fn start(&self, cx: &mut Context<'_>) -> Result<Stage<'p>> {
+        if let Some(bucket) = cx.shared.caches[self.cache.slot].offered.take() {
+            return Ok(Stage::Bucket(bucket));
+        }
         let outer = cx.save(&self.cache.depends);
         let slot = &mut cx.shared.caches[self.cache.slot];
         let is_same = |last: &Row| last.iter().zip(&outer).all(|(last, now)| last.is_identical(now));
         if slot.outer.as_ref().is_some_and(is_same) {
             return Ok(Stage::Probing);
         }
-        *slot = CacheSlot { outer: Some(outer), contents: None };
+        *slot = CacheSlot { outer: Some(outer), table: None, offered: None };
         Ok(match self.cache.lazy {
             true => Stage::Through { input: build(self.plan, &self.cache.input)?, probe: None },
             false => Stage::Probing,
@@ -72,25 +79,18 @@ impl Evaluating for Materializing<'_> {
             self.stage = match &mut self.stage {
                 Stage::New => self.start(cx)?,
                 Stage::Probing => {
-                    let Some(contents) = &cx.shared.caches[cache.slot].contents else {
-                        return Ok(Next::EndOfBatch);
-                    };
-                    // Without rows, a condition is never tested, and so cannot fail.
-                    if contents.buckets.is_empty() {
-                        return Ok(Next::Done);
+                    match &cx.shared.caches[cache.slot].table {
+                        None => return Ok(Next::EndOfBatch),
+                        // Without rows, a condition is never tested, and so cannot fail.
+                        Some(table) if table.is_empty() => return Ok(Next::Done),
+                        Some(_) => {}
                     }
                     let probe = cx.eval_all(&cache.probes).await?;
-                    let contents = cx.shared.caches[cache.slot].contents.as_ref();
-                    match contents.and_then(|contents| contents.buckets.get(&probe)) {
-                        Some(rows) => Stage::Bucket { rows: rows.clone(), position: 0 },
-                        None => return Ok(Next::Done),
-                    }
+                    let table = cx.shared.caches[cache.slot].table.as_ref();
+                    Stage::Bucket(table.map_or(Ok(Bucket::Empty), |table| table.find(&probe, cx))?)
                 }
-                Stage::Bucket { rows, position } => {
-                    let Some(row) = rows.get(*position) else { return Ok(Next::Done) };
-                    cx.restore(&cache.columns, row.iter().cloned());
-                    *position += 1;
-                    return Ok(Next::Row);
+                Stage::Bucket(bucket) => {
+                    return Ok(if bucket.next(&cache.columns, None, cx)? { Next::Row } else { Next::Done });
                 }
                 Stage::Through { input, probe } => {
                     while pull!(*input, cx) {
@@ -121,17 +121,10 @@ impl Evaluating for Materializing<'_> {
 }
 
 async fn fill(cache: &Materialize, cx: &mut Context<'_>) -> Result<()> {
-    let mut contents = Contents { buckets: BTreeMap::new(), memory: cx.budget.reserve() };
-    let mut input = build(cx.plan, &cache.input)?;
+    let (mut table, mut input) = (Builder::new(cx.workspace()), build(cx.plan, &cache.input)?);
     while cx.next(&mut *input).await? {
-        let key = cx.eval_all(&cache.keys).await?;
-        if !key.iter().any(Value::is_null) {
-            let (row, key_size) = (cx.save(&cache.columns), size_of_row(&key) + 96);
-            let rows = Arc::make_mut(contents.buckets.entry(key).or_default());
-            contents.memory.grow(size_of_row(&row) + if rows.is_empty() { key_size } else { 0 })?;
-            rows.push(row);
-        }
+        table.add(cx.eval_all(&cache.keys).await?, cx.save(&cache.columns))?;
     }
-    cx.shared.caches[cache.slot].contents = Some(contents);
+    cx.shared.caches[cache.slot].table = Some(table.finish()?);
     Ok(())
 }

@@ -22,29 +22,33 @@ macro_rules! pull {
 
 mod aggregate;
 mod batch_size;
-mod buffer;
 mod build;
 mod claim;
 mod evaluating;
 mod filter;
 mod full_join;
+mod hash_table;
 mod limit;
 mod lookup;
 mod materialize;
 mod nested_loop;
+mod probe;
 mod project;
+mod range_list;
 mod ranges;
 mod recursion;
 mod scan;
 mod set;
+mod sieve;
 mod sort;
 mod source;
 mod window;
 
 use futures_util::future::BoxFuture;
+use sql_ir::Var;
+use sql_spill::Sorted;
 use sql_types::Result;
 
-pub(crate) use self::buffer::RowBuffer;
 pub(crate) use self::build::build;
 pub(crate) use self::materialize::CacheSlot;
 use crate::context::Context;
@@ -90,6 +94,12 @@ impl Context<'_> {
                 Next::EndOfTurn => self.end_turn().await,
             }
         }
+    }
+
+    /// Sets variables to the next packed row of a sorter.
+    fn restore_next(&mut self, vars: &[Var], sorted: &mut Sorted) -> Result<Next> {
+        let Some((_, row)) = sorted.pop()? else { return Ok(Next::Done) };
+        self.unpack(vars, &mut &row.unwrap_or_default()[..]).map(|()| Next::Row)
     }
 
     /// Like [`Context::next`], but pauses instead of waiting.

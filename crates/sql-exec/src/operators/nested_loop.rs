@@ -1,14 +1,18 @@
 //! A join that runs its right side for each row on the left.
 
-use sql_ir::Var;
+use sql_ir::{Materialize, Var};
+use sql_spill::Run;
 use sql_types::Result;
 
+use super::probe::Prober;
 use super::{Executor, Loading, Next, Node};
 use crate::context::Context;
 
 pub(super) struct NestedLoop<'p> {
-    left: Node<'p>,
+    left: Prober<'p>,
     right: Node<'p>,
+    /// For a hash join, the slot of the cache on the right.
+    slot: Option<usize>,
     /// For an outer join, the variables to clear if the right side has no rows.
     outer: Option<&'p [Var]>,
     stage: Stage,
@@ -22,8 +26,20 @@ enum Stage {
 }
 
 impl<'p> NestedLoop<'p> {
-    pub fn new(left: Node<'p>, right: Node<'p>, outer: Option<&'p [Var]>) -> Self {
-        Self { left, right, outer, stage: Stage::NeedsLeftRow }
+    /// `cache` is where the right side gets its rows, if this is a hash join. `columns` are the variables of the left side.
+    pub fn new(
+        left: Node<'p>,
+        columns: &'p [Var],
+        right: Node<'p>,
+        cache: Option<&'p Materialize>,
+        outer: Option<&'p [Var]>,
+    ) -> Self {
+        let left = Prober::new(left, columns, cache.map_or(&[], |cache| &cache.probes));
+        Self { left, right, slot: cache.map(|cache| cache.slot), outer, stage: Stage::NeedsLeftRow }
+    }
+
+    fn run<'a>(&self, cx: &'a Context<'_>) -> Option<&'a Run> {
+        cx.shared.caches[self.slot?].run()
     }
 }
 
@@ -31,10 +47,13 @@ impl Executor for NestedLoop<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
         loop {
             if self.stage == Stage::NeedsLeftRow {
-                if !pull!(self.left, cx) {
-                    return Ok(Next::Done);
+                match self.left.next_row(self.run(cx).is_some(), cx)? {
+                    Next::Row => self.stage = Stage::Unmatched,
+                    other => return Ok(other),
                 }
-                self.stage = Stage::Unmatched;
+                if let Some((slot, bucket)) = self.slot.zip(self.left.bucket.take()) {
+                    cx.shared.caches[slot].offer(bucket);
+                }
             }
             if pull!(self.right, cx) {
                 self.stage = Stage::Matched;
@@ -51,7 +70,7 @@ impl Executor for NestedLoop<'_> {
 
     fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
         match self.stage {
-            Stage::NeedsLeftRow => self.left.next_batch(cx),
+            Stage::NeedsLeftRow => Box::pin(self.left.next_batch(self.run(cx).cloned(), cx)),
             Stage::Unmatched | Stage::Matched => self.right.next_batch(cx),
         }
     }

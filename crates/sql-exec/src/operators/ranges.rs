@@ -1,17 +1,21 @@
 //! Computes the keys and spans that a scan reads, from the constraints on the columns of its index.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use keys::prefix_end;
 use sql_catalog::KeyColumn;
 use sql_functions::cast::{Coercion, cast};
 use sql_ir::{Comparison, Constraint, Scan};
+use sql_spill::Sorter;
 use sql_txn::Span;
 use sql_types::datetime::{DAY, Timestamp};
 use sql_types::key::{self, Direction};
 use sql_types::{Reservation, Result, Scalar, Type, Value};
 
 use super::build;
+use super::range_list::{self, RangeList};
 use crate::context::Context;
 
 /// Lists of values for several columns multiply. Beyond this many combinations, the later columns are only filtered.
@@ -26,14 +30,14 @@ pub(super) enum Target {
 /// The encoded values from `start` (inclusive) to `end` (exclusive). Each has a zero byte in front, so that a single
 /// byte of 1 can stand for the end of all values.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Range {
-    start: Vec<u8>,
-    end: Vec<u8>,
-    kind: Kind,
+pub(super) struct Range {
+    pub start: Vec<u8>,
+    pub end: Vec<u8>,
+    pub kind: Kind,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+pub(super) enum Kind {
     /// One value, which is not NULL.
     Value,
     Null,
@@ -49,6 +53,18 @@ impl Range {
         size_of::<Self>() + self.start.len() + self.end.len()
     }
 
+    /// Extends this range by one that does not start before it, if the two overlap. Returns whether they do.
+    pub fn absorb(&mut self, next: &mut Self) -> bool {
+        let overlaps = next.start < self.end;
+        if overlaps {
+            self.kind = self.kind.max(next.kind);
+            if next.end > self.end {
+                self.end = std::mem::take(&mut next.end);
+            }
+        }
+        overlaps
+    }
+
     /// Narrows this range, which is a single value, by the range of the next column.
     fn followed_by(&self, next: &Self) -> Self {
         let extended = |bytes: &[u8]| match bytes {
@@ -59,13 +75,48 @@ impl Range {
     }
 }
 
-/// Returns what to read of the keys with this prefix, in ascending order.
+/// What remains to be read, in the order of the scan.
+#[derive(Default)]
+pub(super) struct Targets {
+    /// The next targets. There are none only at the end.
+    pub next: VecDeque<Target>,
+    /// The further ranges of the first column that has a constraint, and the range of all keys that they narrow.
+    later: Option<Box<(RangeList, Range)>>,
+}
+
+impl Targets {
+    fn push(&mut self, scan: &Scan, mut ranges: Vec<Range>, depth: usize) {
+        let is_whole_key = scan.index().is_unique() && depth == scan.index().columns.len();
+        let target = |Range { start, end, kind }| match kind {
+            Kind::Value if is_whole_key => Target::Key(start.into()),
+            _ => Target::Span(Span { start: start.into(), end: end.into() }),
+        };
+        if scan.reverse {
+            ranges.reverse();
+        }
+        self.next.extend(ranges.into_iter().filter(|range| range.start < range.end).map(target));
+    }
+
+    /// Gets further targets once the `next` ones have been taken.
+    pub fn refill(&mut self, scan: &Scan) -> Result<()> {
+        while self.next.is_empty()
+            && let Some((list, whole)) = self.later.as_deref_mut().filter(|(list, _)| !list.is_empty())
+        {
+            let ranges = list.take(scan.reverse)?.iter().map(|range| whole.followed_by(range)).collect();
+            self.push(scan, ranges, scan.equal.len() + 1);
+        }
+        Ok(())
+    }
+}
+
+/// Returns what to read of the keys with this prefix.
 pub(super) async fn targets(
     scan: &Scan,
     prefix: Vec<u8>,
     memory: &mut Reservation,
     cx: &mut Context<'_>,
-) -> Result<Vec<Target>> {
+) -> Result<Targets> {
+    let mut targets = Targets::default();
     let index = scan.index();
     let whole = Range { end: prefix_end(&prefix), start: prefix, kind: Kind::Value };
     let mut ranges = vec![whole.clone()];
@@ -87,7 +138,15 @@ pub(super) async fn targets(
         if ranges.iter().any(|range| range.kind == Kind::Many) {
             break;
         }
-        let values = Column::new(scan, key, memory).ranges(constraint, cx).await?;
+        let values = match Column::new(scan, key, memory).outer_ranges(constraint, cx).await? {
+            Ranges::Few(values) => values,
+            // The filter tests the constraints after the first anyway.
+            Ranges::Many(_) if depth > scan.equal.len() => break,
+            Ranges::Many(list) => {
+                targets.later = Some(Box::new((list, whole)));
+                return targets.refill(scan).map(|()| targets);
+            }
+        };
         if ranges.len() > 1
             && values.len() > 1
             && ranges.len().saturating_mul(values.len()) > MAX_COMBINATIONS
@@ -104,12 +163,13 @@ pub(super) async fn targets(
         }
         (ranges, depth) = (longer, depth + 1);
     }
-    let is_whole_key = index.is_unique() && depth == index.columns.len();
-    let target = |Range { start, end, kind }| match kind {
-        Kind::Value if is_whole_key => Target::Key(start.into()),
-        _ => Target::Span(Span { start: start.into(), end: end.into() }),
-    };
-    Ok(ranges.into_iter().filter(|range| range.start < range.end).map(target).collect())
+    targets.push(scan, ranges, depth);
+    Ok(targets)
+}
+
+enum Ranges {
+    Few(Vec<Range>),
+    Many(RangeList),
 }
 
 /// Computes the ranges of one column. They are always in ascending order, and do not overlap.
@@ -123,6 +183,40 @@ impl<'m> Column<'m> {
     fn new(scan: &Scan, key: &KeyColumn, memory: &'m mut Reservation) -> Self {
         let ty = scan.table.column(key.column).map_or(Type::INT8, |column| column.ty.base());
         Self { ty, direction: key.direction, memory }
+    }
+
+    /// Like [`Column::ranges`], for the whole constraint of a column. The rows of a subquery may then take any amount of space.
+    async fn outer_ranges(&mut self, constraint: &Constraint, cx: &mut Context<'_>) -> Result<Ranges> {
+        let parts =
+            if let Constraint::All(parts) = constraint { parts } else { std::slice::from_ref(constraint) };
+        let list = parts.iter().enumerate().find_map(|(position, part)| match part {
+            Constraint::Rows(id, each) => Some((position, *id, each)),
+            _ => None,
+        });
+        let Some((position, id, each)) = list else {
+            return self.ranges(constraint, cx).await.map(Ranges::Few);
+        };
+        let mut allowed = vec![Range::everything()];
+        for part in parts[..position].iter().chain(&parts[position + 1..]) {
+            allowed = intersection(&allowed, &self.ranges(part, cx).await?);
+        }
+        let (mut all, mut memory, mut sorter) = (Vec::new(), cx.workspace().allowance(), None);
+        let mut rows = build(cx.plan, &cx.subplan(id)?.root)?;
+        while cx.next(&mut *rows).await? {
+            for range in self.ranges(each, cx).await? {
+                let candidates = &allowed[allowed.partition_point(|allowed| allowed.end <= range.start)..];
+                all.extend(intersection(std::slice::from_ref(&range), candidates));
+                // The targets take as much again.
+                if sorter.is_some() || !memory.try_grow(3 * range.size()) {
+                    let sorter = sorter.get_or_insert_with(|| Sorter::new(cx.workspace()));
+                    std::mem::take(&mut all).iter().try_for_each(|range| range_list::push(sorter, range))?;
+                    memory.clear();
+                }
+            }
+        }
+        sorter.map_or(Ok(Ranges::Few(union(all))), |sorter| {
+            RangeList::new(sorter, &cx.workspace()).map(Ranges::Many)
+        })
     }
 
     fn ranges<'a>(
@@ -283,16 +377,7 @@ impl<'m> Column<'m> {
 
 fn union(mut ranges: Vec<Range>) -> Vec<Range> {
     ranges.sort_unstable();
-    ranges.dedup_by(|next, last| {
-        let overlaps = next.start < last.end;
-        if overlaps {
-            last.kind = last.kind.max(next.kind);
-            if next.end > last.end {
-                last.end = std::mem::take(&mut next.end);
-            }
-        }
-        overlaps
-    });
+    ranges.dedup_by(|next, last| last.absorb(next));
     ranges
 }
 

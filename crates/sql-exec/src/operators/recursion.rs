@@ -1,12 +1,12 @@
 //! `WITH RECURSIVE`, breadth first.
 
-use std::collections::BTreeSet;
-
 use sql_ir::Var;
-use sql_types::{Reservation, Result};
+use sql_spill::Queue;
+use sql_types::{Result, Value};
 
-use super::{Executor, Loading, Next, Node, RowBuffer};
-use crate::context::{Context, Row, size_of_row};
+use super::{Executor, Loading, Next, Node};
+use crate::context::Context;
+use crate::row_set::RowSet;
 
 pub(super) struct Recursion<'p> {
     first: Node<'p>,
@@ -21,9 +21,8 @@ pub(super) struct Recursion<'p> {
 
 struct Found {
     /// The rows for which the step is yet to run.
-    queue: RowBuffer,
-    seen: BTreeSet<Row>,
-    seen_memory: Reservation,
+    queue: Queue<Vec<Value>>,
+    seen: RowSet,
 }
 
 impl<'p> Recursion<'p> {
@@ -35,24 +34,19 @@ impl<'p> Recursion<'p> {
 impl Executor for Recursion<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
         let found = self.found.get_or_insert_with(|| Found {
-            queue: RowBuffer::new(cx.budget),
-            seen: BTreeSet::new(),
-            seen_memory: cx.budget.reserve(),
+            queue: Queue::new(cx.workspace()),
+            seen: RowSet::new(cx.workspace()),
         });
         loop {
             let input = if self.is_stepping { &mut self.step } else { &mut self.first };
             while pull!(*input, cx) {
                 let row = cx.save(self.columns);
-                if !self.all {
-                    if !found.seen.insert(row.clone()) {
-                        continue;
-                    }
-                    found.seen_memory.grow(size_of_row(&row))?;
+                if self.all || found.seen.insert(&row)? {
+                    found.queue.push(row.into())?;
+                    return Ok(Next::Row);
                 }
-                found.queue.push(row.into())?;
-                return Ok(Next::Row);
             }
-            let Some(row) = found.queue.pop() else { return Ok(Next::Done) };
+            let Some(row) = found.queue.pop()? else { return Ok(Next::Done) };
             cx.restore(self.previous, row);
             self.is_stepping = true;
         }

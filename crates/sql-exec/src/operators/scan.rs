@@ -1,15 +1,13 @@
 //! Reads the rows of a table, by key or in pages.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 use sql_catalog::keys;
 use sql_ir::Scan;
-use sql_txn::Span;
+use sql_txn::{Span, View};
 use sql_types::{Error, Reservation, Result, Value, key};
 
 use super::batch_size::BatchSize;
-use super::ranges::{Target, targets};
+use super::ranges::{Target, Targets, targets};
 use super::{Executor, Loading, Next};
 use crate::context::Context;
 
@@ -31,6 +29,10 @@ async fn prefix(scan: &Scan, cx: &mut Context<'_>) -> Result<Option<Vec<u8>>> {
 /// Returns the key of a scan that reads only one, unless no row can have it.
 pub(super) async fn point_key(scan: &Scan, cx: &mut Context<'_>) -> Result<Option<Bytes>> {
     Ok(prefix(scan, cx).await?.map(Bytes::from))
+}
+
+fn view<'p>(scan: &'p Scan, cx: &Context<'_>) -> View<'p> {
+    View { mark: cx.scan_mark(), columns: Some(&scan.columns) }
 }
 
 /// Sets the variables of a scan.
@@ -61,7 +63,9 @@ impl<'p> PointScan<'p> {
 
     async fn read(&mut self, cx: &mut Context<'_>) -> Result<()> {
         let Some(key) = point_key(self.scan, cx).await? else { return Ok(()) };
-        let Some(value) = cx.transaction.get(key.clone(), cx.scan_mark()).await? else { return Ok(()) };
+        let Some(value) = cx.transaction.get_in(key.clone(), view(self.scan, cx)).await? else {
+            return Ok(());
+        };
         let mut stored = [(key, value)];
         if self.scan.secondary.is_some() {
             Box::pin(follow(self.scan, stored.iter_mut().collect(), cx)).await?;
@@ -94,7 +98,7 @@ pub(super) async fn read_keys(
     if keys.is_empty() {
         return Ok(Vec::new());
     }
-    let values = cx.transaction.get_first(keys, cx.scan_mark(), BatchSize::CUT_BYTES).await?;
+    let values = cx.transaction.get_first(keys, view(scan, cx), BatchSize::CUT_BYTES).await?;
     let mut found: Vec<_> = keys.iter().zip(values).map(|(key, value)| Some((key.clone(), value?))).collect();
     let followed = follow(scan, found.iter_mut().flatten().collect(), cx).await?;
     let end = (0..found.len()).filter(|position| found[*position].is_some()).nth(followed);
@@ -114,7 +118,7 @@ async fn follow(scan: &Scan, entries: Vec<&mut Stored>, cx: &mut Context<'_>) ->
     }
     let rows = match scan.columns.is_empty() {
         true => vec![Some(Bytes::new()); keys.len()],
-        false => cx.transaction.get_first(&keys, cx.scan_mark(), BatchSize::CUT_BYTES).await?,
+        false => cx.transaction.get_first(&keys, view(scan, cx), BatchSize::CUT_BYTES).await?,
     };
     let followed = rows.len();
     for ((entry, key), row) in entries.into_iter().zip(keys).zip(rows) {
@@ -124,8 +128,7 @@ async fn follow(scan: &Scan, entries: Vec<&mut Stored>, cx: &mut Context<'_>) ->
 }
 
 struct Scanning {
-    /// What remains to be read, in the order of the scan.
-    targets: VecDeque<Target>,
+    targets: Targets,
     _targets_memory: Reservation,
     page: std::vec::IntoIter<Stored>,
     page_memory: Reservation,
@@ -149,7 +152,7 @@ impl Executor for SpanScan<'_> {
         let Some(state) = &mut self.state else { return Ok(Next::EndOfBatch) };
         match state.page.next() {
             Some(stored) => decode(self.scan, &stored, cx).map(|()| Next::Row),
-            None if state.targets.is_empty() => Ok(Next::Done),
+            None if state.targets.next.is_empty() => Ok(Next::Done),
             None => Ok(Next::EndOfBatch),
         }
     }
@@ -160,7 +163,7 @@ impl Executor for SpanScan<'_> {
                 Some(state) => state,
                 None => self.state.insert(Scanning::new(self.scan, cx).await?),
             };
-            if state.targets.is_empty() { Ok(()) } else { state.read_page(self.scan, cx).await }
+            if state.targets.next.is_empty() { Ok(()) } else { state.read_page(self.scan, cx).await }
         })
     }
 
@@ -172,15 +175,12 @@ impl Executor for SpanScan<'_> {
 impl Scanning {
     async fn new(scan: &Scan, cx: &mut Context<'_>) -> Result<Self> {
         let mut memory = cx.budget.reserve();
-        let mut targets = match prefix(scan, cx).await? {
+        let targets = match prefix(scan, cx).await? {
             Some(prefix) => targets(scan, prefix, &mut memory, cx).await?,
-            None => Vec::new(),
+            None => Targets::default(),
         };
-        if scan.reverse {
-            targets.reverse();
-        }
         Ok(Self {
-            targets: targets.into(),
+            targets,
             _targets_memory: memory,
             page: Default::default(),
             page_memory: cx.budget.reserve(),
@@ -190,19 +190,21 @@ impl Scanning {
 
     async fn read_page(&mut self, scan: &Scan, cx: &mut Context<'_>) -> Result<()> {
         cx.tick().await;
-        let rows = match self.targets.front() {
+        let rows = match self.targets.next.front() {
             Some(Target::Span(span)) => self.read_span(span.clone(), scan, cx).await?,
             _ => {
-                let keys = self.targets.iter().take(self.batch_size.rows).map_while(|target| match target {
-                    Target::Key(key) => Some(key.clone()),
-                    Target::Span(_) => None,
-                });
+                let keys =
+                    self.targets.next.iter().take(self.batch_size.rows).map_while(|target| match target {
+                        Target::Key(key) => Some(key.clone()),
+                        Target::Span(_) => None,
+                    });
                 let keys = Vec::from_iter(keys);
                 let found = read_keys(scan, &keys, cx).await?;
-                self.targets.drain(..found.len());
+                self.targets.next.drain(..found.len());
                 found.into_iter().flatten().collect()
             }
         };
+        self.targets.refill(scan)?;
         let bytes = rows.iter().map(|(key, row)| size_of::<Stored>() + key.len() + row.len()).sum();
         self.page_memory.clear();
         self.page_memory.grow(bytes)?;
@@ -214,12 +216,12 @@ impl Scanning {
     /// Reads the start of the first target, and replaces that by what remains of it.
     async fn read_span(&mut self, span: Span, scan: &Scan, cx: &mut Context<'_>) -> Result<Vec<Stored>> {
         let mut page =
-            cx.transaction.scan(span.clone(), scan.reverse, self.batch_size.rows, cx.scan_mark()).await?;
+            cx.transaction.scan_in(span.clone(), scan.reverse, self.batch_size.rows, view(scan, cx)).await?;
         let followed = follow(scan, page.rows.iter_mut().collect(), cx).await?;
         let rest = page.rows.get(followed).map(|(next, _)| span.resume_at(next, scan.reverse)).or(page.rest);
         page.rows.truncate(followed);
-        self.targets.pop_front();
-        rest.into_iter().for_each(|rest| self.targets.push_front(Target::Span(rest)));
+        self.targets.next.pop_front();
+        rest.into_iter().for_each(|rest| self.targets.next.push_front(Target::Span(rest)));
         Ok(page.rows)
     }
 }

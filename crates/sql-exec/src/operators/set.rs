@@ -1,46 +1,46 @@
 //! `DISTINCT`, and the set operations.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use sql_ir::{Expr, Operator, Var};
-use sql_types::{Reservation, Result};
+use sql_types::Result;
 
 use super::evaluating::Evaluating;
+use super::sieve::{Rule, Sieve};
 use super::{Executor, Loading, Next, Node, build};
-use crate::context::{Context, Row, size_of_row};
+use crate::context::Context;
 
 pub(super) struct Distinct<'p> {
     input: Node<'p>,
     keys: &'p [Expr],
-    seen: Option<(BTreeSet<Row>, Reservation)>,
+    columns: &'p [Var],
+    sieve: Option<Sieve>,
 }
 
 impl<'p> Distinct<'p> {
-    pub fn new(input: Node<'p>, keys: &'p [Expr]) -> Self {
-        Self { input, keys, seen: None }
+    pub fn new(input: Node<'p>, keys: &'p [Expr], columns: &'p [Var]) -> Self {
+        Self { input, keys, columns, sieve: None }
     }
 }
 
 impl Evaluating for Distinct<'_> {
     async fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
-        let (seen, memory) = self.seen.get_or_insert_with(|| (BTreeSet::new(), cx.budget.reserve()));
-        while pull!(self.input, cx) {
-            let key = cx.eval_all(self.keys).await?;
-            let size = size_of_row(&key);
-            if seen.insert(key) {
-                memory.grow(size)?;
+        let sieve = self.sieve.get_or_insert_with(|| Sieve::new(Rule { intersect: false, all: false }, cx));
+        while !sieve.has_left_ended() && pull!(self.input, cx) {
+            if sieve.add_left(cx.eval_all(self.keys).await?, self.columns, cx)? {
                 return Ok(Next::Row);
             }
         }
-        Ok(Next::Done)
+        sieve.next_late_row(self.columns, cx)
     }
 
     fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
-        self.input.next_batch(cx)
+        match &mut self.sieve {
+            Some(sieve) if sieve.has_left_ended() => Box::pin(sieve.decide(cx)),
+            _ => self.input.next_batch(cx),
+        }
     }
 
     fn rewind(&mut self) {
-        self.seen = None;
+        self.sieve = None;
         self.input.rewind();
     }
 }
@@ -84,71 +84,48 @@ impl Executor for Append<'_> {
 pub(super) struct SetOp<'p> {
     left: Node<'p>,
     right: &'p Operator,
-    intersect: bool,
-    all: bool,
+    rule: Rule,
     columns: &'p [Var],
     /// `None` until the right side has been read.
-    counts: Option<Counts>,
-}
-
-/// How often each row on the right can still be matched.
-struct Counts {
-    rows: BTreeMap<Row, u64>,
-    memory: Reservation,
-}
-
-impl Counts {
-    fn add(&mut self, row: Row) -> Result<()> {
-        let size = size_of_row(&row);
-        let count = self.rows.entry(row).or_default();
-        *count += 1;
-        if *count == 1 { self.memory.grow(size) } else { Ok(()) }
-    }
+    sieve: Option<Sieve>,
 }
 
 impl<'p> SetOp<'p> {
-    pub fn new(left: Node<'p>, right: &'p Operator, intersect: bool, all: bool, columns: &'p [Var]) -> Self {
-        Self { left, right, intersect, all, columns, counts: None }
+    pub fn new(left: Node<'p>, right: &'p Operator, rule: Rule, columns: &'p [Var]) -> Self {
+        Self { left, right, rule, columns, sieve: None }
     }
 
     async fn read_right(&mut self, cx: &mut Context<'_>) -> Result<()> {
-        let mut counts = Counts { rows: BTreeMap::new(), memory: cx.budget.reserve() };
-        let mut right = build(cx.plan, self.right)?;
+        let (mut sieve, mut right) = (Sieve::new(self.rule, cx), build(cx.plan, self.right)?);
         while cx.next(&mut *right).await? {
-            counts.add(cx.save(self.columns))?;
+            sieve.add_right(cx.save(self.columns), cx)?;
         }
-        self.counts = Some(counts);
+        self.sieve = Some(sieve);
         Ok(())
     }
 }
 
 impl Executor for SetOp<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
-        let Some(counts) = &mut self.counts else { return Ok(Next::EndOfBatch) };
-        while pull!(self.left, cx) {
-            let row = cx.save(self.columns);
-            let count = counts.rows.get_mut(&row).filter(|count| **count > 0);
-            let is_returned = count.is_some() == self.intersect;
-            match count {
-                Some(count) if self.all => *count -= 1,
-                // Without `ALL`, these two cases keep a row from being returned again.
-                Some(count) if self.intersect => *count = 0,
-                None if !self.all && !self.intersect => counts.add(row)?,
-                _ => {}
-            }
-            if is_returned {
+        let Some(sieve) = &mut self.sieve else { return Ok(Next::EndOfBatch) };
+        while !sieve.has_left_ended() && pull!(self.left, cx) {
+            if sieve.add_left(cx.save(self.columns), self.columns, cx)? {
                 return Ok(Next::Row);
             }
         }
-        Ok(Next::Done)
+        sieve.next_late_row(self.columns, cx)
     }
 
     fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
-        if self.counts.is_some() { self.left.next_batch(cx) } else { Box::pin(self.read_right(cx)) }
+        match self.sieve {
+            None => Box::pin(self.read_right(cx)),
+            Some(ref mut sieve) if sieve.has_left_ended() => Box::pin(sieve.decide(cx)),
+            Some(_) => self.left.next_batch(cx),
+        }
     }
 
     fn rewind(&mut self) {
-        self.counts = None;
+        self.sieve = None;
         self.left.rewind();
     }
 }

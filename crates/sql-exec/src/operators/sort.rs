@@ -1,47 +1,27 @@
-//! Sorts rows.
+//! Sorts rows. Rows with equal keys keep their order.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, btree_map};
 
 use sql_ir::{Operator, SortKey, Var};
-use sql_types::{Reservation, Result, Value};
+use sql_spill::{Allowance, Sorted, Sorter};
+use sql_types::{Result, key, packed};
 
 use super::{Executor, Loading, Next, build};
 use crate::context::{Context, Row, size_of_row};
 
-/// A value that compares as its sort key says.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Ordered {
-    NullFirst,
-    Ascending(Value),
-    Descending(Reverse<Value>),
-    NullLast,
-}
-
-/// Rows in the order of their keys, and then of a number. A tree sorts as the rows come, with no long pause at the end.
-pub(super) type Sorted = BTreeMap<Position, Row>;
-type Position = (Vec<Ordered>, u64);
-
-pub(super) async fn sort_key(keys: &[SortKey], cx: &mut Context<'_>) -> Result<Vec<Ordered>> {
-    let mut parts = Vec::with_capacity(keys.len());
+/// Appends bytes that sort as the row in the registers does.
+pub(super) async fn write_sort_key(keys: &[SortKey], out: &mut Vec<u8>, cx: &mut Context<'_>) -> Result<()> {
     for SortKey { value, direction } in keys {
-        parts.push(match cx.eval(value).await? {
-            Value::Null if direction.nulls_first => Ordered::NullFirst,
-            Value::Null => Ordered::NullLast,
-            value if direction.descending => Ordered::Descending(Reverse(value)),
-            value => Ordered::Ascending(value),
-        });
+        key::write(&cx.eval(value).await?, *direction, out);
     }
-    Ok(parts)
+    Ok(())
 }
 
-/// Returns roughly the bytes of an entry of [`Sorted`].
-pub(super) fn size_of_entry(key: &[Ordered], row: &[Value]) -> usize {
-    let size = |part: &Ordered| match part {
-        Ordered::Ascending(value) | Ordered::Descending(Reverse(value)) => value.size(),
-        Ordered::NullFirst | Ordered::NullLast => size_of::<Ordered>(),
-    };
-    64 + key.iter().map(size).sum::<usize>() + size_of_row(row)
+/// The key of a row, and its number in the input.
+type Position = (Vec<u8>, u64);
+
+fn size_of_entry(key: &[u8], row: &Row) -> usize {
+    64 + key.len() + size_of_row(row)
 }
 
 pub(super) struct Sort<'p> {
@@ -51,7 +31,12 @@ pub(super) struct Sort<'p> {
     presorted: bool,
     columns: &'p [Var],
     /// The rows that have yet to be returned, once the input has been read.
-    sorted: Option<(btree_map::IntoIter<Position, Row>, Reservation)>,
+    output: Option<Output>,
+}
+
+enum Output {
+    Top(btree_map::IntoIter<Position, Row>, Allowance),
+    All(Sorted),
 }
 
 impl<'p> Sort<'p> {
@@ -62,49 +47,93 @@ impl<'p> Sort<'p> {
         presorted: bool,
         columns: &'p [Var],
     ) -> Self {
-        Self { input, keys, limit, presorted, columns, sorted: None }
+        Self { input, keys, limit, presorted, columns, output: None }
     }
 
-    async fn sort(&mut self, cx: &mut Context<'_>) -> Result<()> {
-        let limit = cx.limit(self.limit).unwrap_or(usize::MAX);
-        let (mut sorted, mut memory) = (Sorted::new(), cx.budget.reserve());
-        let (mut input, mut number) = (build(cx.plan, self.input)?, 0);
+    async fn sort(&self, cx: &mut Context<'_>) -> Result<Output> {
+        let mut input = build(cx.plan, self.input)?;
+        let (mut key, mut row, mut sorter) = (Vec::new(), Vec::new(), Sorter::new(cx.workspace()));
+        if let Some(limit) = cx.limit(self.limit) {
+            let (mut top, mut memory) = (BTreeMap::new(), cx.workspace().allowance());
+            if self.keep_top(limit, &mut *input, &mut top, &mut memory, cx).await? {
+                return Ok(Output::Top(top.into_iter(), memory));
+            }
+            for ((key, _), values) in top {
+                memory.shrink(size_of_entry(&key, &values));
+                row.clear();
+                packed::write_all(&values, &mut row);
+                sorter.push(&key, 0, Some(&row))?;
+            }
+        }
         while cx.next(&mut *input).await? {
-            let key = sort_key(self.keys, cx).await?;
-            if sorted.len() >= limit {
-                if self.presorted
-                    && sorted.last_key_value().is_none_or(|((last, _), _)| key.first() > last.first())
-                {
-                    break;
+            key.clear();
+            write_sort_key(self.keys, &mut key, cx).await?;
+            sorter.push(&key, 0, Some(cx.pack(self.columns, &mut row)))?;
+        }
+        sorter.finish().map(Output::All)
+    }
+
+    /// Keeps the first `limit` rows of the input. Returns false, before the end of the input, if they need too much memory.
+    async fn keep_top(
+        &self,
+        limit: usize,
+        input: &mut dyn Executor,
+        top: &mut BTreeMap<Position, Row>,
+        memory: &mut Allowance,
+        cx: &mut Context<'_>,
+    ) -> Result<bool> {
+        let ((first, others), mut key, mut number) =
+            (self.keys.split_at(self.keys.len().min(1)), Vec::new(), 0);
+        while cx.next(input).await? {
+            key.clear();
+            write_sort_key(first, &mut key, cx).await?;
+            let first_bytes = key.len();
+            write_sort_key(others, &mut key, cx).await?;
+            if top.len() >= limit {
+                let Some(last) = top.last_entry() else { break };
+                if key >= last.key().0 {
+                    if self.presorted && !last.key().0.starts_with(&key[..first_bytes]) {
+                        break;
+                    }
+                    continue;
                 }
-                let Some(last) = sorted.last_entry().filter(|last| key < last.key().0) else { continue };
                 let ((key, _), row) = last.remove_entry();
                 memory.shrink(size_of_entry(&key, &row));
             }
             let row = cx.save(self.columns);
-            memory.grow(size_of_entry(&key, &row))?;
-            sorted.insert((key, number), row);
+            let fits = memory.try_grow(size_of_entry(&key, &row));
+            top.insert((key.clone(), number), row);
             number += 1;
+            if !fits {
+                return Ok(false);
+            }
         }
-        self.sorted = Some((sorted.into_iter(), memory));
-        Ok(())
+        Ok(true)
     }
 }
 
 impl Executor for Sort<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
-        let Some((rows, memory)) = &mut self.sorted else { return Ok(Next::EndOfBatch) };
-        let Some(((key, _), row)) = rows.next() else { return Ok(Next::Done) };
-        memory.shrink(size_of_entry(&key, &row));
-        cx.restore(self.columns, row);
-        Ok(Next::Row)
+        match &mut self.output {
+            None => Ok(Next::EndOfBatch),
+            Some(Output::All(sorted)) => cx.restore_next(self.columns, sorted),
+            Some(Output::Top(rows, memory)) => {
+                let Some(((key, _), row)) = rows.next() else { return Ok(Next::Done) };
+                memory.shrink(size_of_entry(&key, &row));
+                cx.restore(self.columns, row);
+                Ok(Next::Row)
+            }
+        }
     }
 
     fn next_batch<'a>(&'a mut self, cx: &'a mut Context<'_>) -> Loading<'a> {
-        Box::pin(self.sort(cx))
+        Box::pin(async move {
+            self.output = Some(self.sort(cx).await?);
+            Ok(())
+        })
     }
 
     fn rewind(&mut self) {
-        self.sorted = None;
+        self.output = None;
     }
 }

@@ -2,11 +2,12 @@
 
 use sql_functions::{Body, Rows};
 use sql_ir::{Expr, Operator, SystemKey, Var, Write};
+use sql_spill::Queue;
 use sql_system::SystemTable;
 use sql_types::{Result, Value};
 
 use super::evaluating::Evaluating;
-use super::{Executor, Loading, Next, RowBuffer};
+use super::{Executor, Loading, Next};
 use crate::context::Context;
 use crate::write;
 
@@ -14,7 +15,7 @@ pub(super) struct SystemScan<'p> {
     table: &'p SystemTable,
     columns: &'p [Var],
     key: Option<&'p SystemKey>,
-    rows: Option<RowBuffer>,
+    rows: Option<Queue<Vec<Value>>>,
 }
 
 impl<'p> SystemScan<'p> {
@@ -30,7 +31,7 @@ impl<'p> SystemScan<'p> {
             }
             None => self.table.rows(cx.environment)?,
         };
-        let buffer = self.rows.insert(RowBuffer::new(cx.budget));
+        let buffer = self.rows.insert(Queue::new(cx.workspace()));
         rows.into_iter().try_for_each(|row| buffer.push(row))
     }
 }
@@ -38,7 +39,7 @@ impl<'p> SystemScan<'p> {
 impl Executor for SystemScan<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
         let Some(rows) = &mut self.rows else { return Ok(Next::EndOfBatch) };
-        let Some(row) = rows.pop() else { return Ok(Next::Done) };
+        let Some(row) = rows.pop()? else { return Ok(Next::Done) };
         cx.restore(self.columns, row);
         Ok(Next::Row)
     }
@@ -57,7 +58,7 @@ pub(super) struct Writing<'p> {
     write: &'p Write<Operator>,
     counts: bool,
     returns: bool,
-    rows: Option<RowBuffer>,
+    rows: Option<Queue<Vec<Value>>>,
 }
 
 impl<'p> Writing<'p> {
@@ -69,7 +70,7 @@ impl<'p> Writing<'p> {
 impl Executor for Writing<'_> {
     fn next_row(&mut self, cx: &mut Context<'_>) -> Result<Next> {
         let Some(rows) = &mut self.rows else { return Ok(Next::EndOfBatch) };
-        let Some(mut row) = rows.pop() else { return Ok(Next::Done) };
+        let Some(mut row) = rows.pop()? else { return Ok(Next::Done) };
         cx.restore(&self.write.kept, row.split_off(row.len() - self.write.kept.len()));
         cx.restore(&self.write.result, row);
         Ok(Next::Row)

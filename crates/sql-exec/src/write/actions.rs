@@ -6,30 +6,16 @@ use std::mem::take;
 use bytes::Bytes;
 use sql_catalog::{Action, Table};
 use sql_functions::cast::{Coercion, cast};
+use sql_spill::Queue;
 use sql_txn::Deferred;
-use sql_types::{Error, Reservation, Result, Value};
+use sql_types::{Error, Result, Value};
 
 use super::changer::{Change, Changer, Row};
-use super::checks::{self, grouped};
-use super::references::{Child, Reference, foreign_keys};
-use super::{BATCH_ROWS, cell, project, size_of_row, violation};
+use super::checks;
+use super::events::Event;
+use super::references::{Reference, foreign_keys};
+use super::{BATCH_BYTES, BATCH_ROWS, cell, project, violation};
 use crate::context::Context;
-
-/// What the writes of a statement leave for its end.
-#[derive(Default)]
-pub(crate) struct Pending {
-    events: Vec<Event>,
-    memory: Option<Reservation>,
-}
-
-/// A child has got a key, or a parent has lost one.
-struct Event {
-    check: Deferred,
-    /// For a child it is `NoAction`, which only checks.
-    action: Action,
-    /// The key that the parent has instead, unless it was deleted.
-    replacement: Option<Vec<Value>>,
-}
 
 /// Notes the events of a change that is about to be made. `references` are the foreign keys to its table.
 pub(super) fn note(
@@ -58,19 +44,21 @@ pub(super) fn note(
             continue;
         }
         let action = if new.is_some() { key.on_update } else { key.on_delete };
-        add(Event { check, action, replacement }, cx.transaction.is_deferred(key), cx)?;
+        add(Event { check, replacement }, action, cx.transaction.is_deferred(key), cx)?;
     }
     let Some(new) = new else { return Ok(()) };
     for (key, build) in foreign_keys(table) {
-        // A check or a build that is yet to come to this row would not find it under its new key.
-        let has_moved = |old: &Row, cx: &Context<'_>| {
-            old.key() != new.key() && (build.is_some() || cx.transaction.written_at(old.key()).is_some())
-        };
         let values = project(table, &new.values, &key.columns);
         let nulls = values.iter().filter(|value| value.is_null()).count();
         let is_exempt = if key.match_full { nulls == values.len() } else { nulls > 0 };
-        let stays = |old: &Row| project(table, &old.values, &key.columns) == values && !has_moved(old, cx);
-        if is_exempt || old.as_ref().is_some_and(stays) {
+        // A check or a build that is yet to come to this row would not find it under its new key.
+        let stays = match old.as_ref().filter(|old| project(table, &old.values, &key.columns) == values) {
+            Some(old) => {
+                old.key() == new.key() || build.is_none() && !cx.transaction.has_written(old.key(), None)?
+            }
+            None => false,
+        };
+        if is_exempt || stays {
             continue;
         }
         let check = Deferred {
@@ -81,7 +69,8 @@ pub(super) fn note(
             values,
         };
         add(
-            Event { check, action: Action::NoAction, replacement: None },
+            Event { check, replacement: None },
+            Action::NoAction,
             build.is_some() || cx.transaction.is_deferred(key),
             cx,
         )?;
@@ -89,35 +78,30 @@ pub(super) fn note(
     Ok(())
 }
 
-fn add(event: Event, is_deferred: bool, cx: &mut Context<'_>) -> Result<()> {
+fn add(event: Event, action: Action, is_deferred: bool, cx: &mut Context<'_>) -> Result<()> {
     // Only checks can be deferred, and `RESTRICT` is none.
-    if is_deferred && event.action == Action::NoAction {
+    if is_deferred && action == Action::NoAction {
         return cx.transaction.defer(event.check);
     }
-    let size = event.check.size() + event.replacement.as_deref().map_or(0, size_of_row);
-    cx.pending.memory.get_or_insert_with(|| cx.budget.reserve()).grow(size)?;
-    cx.pending.events.push(event);
-    Ok(())
+    cx.pending.add(event, action, || cx.transaction.workspace().with_budget(cx.budget))
 }
 
 /// Ends a statement, after all of its writes have run. The events of cascades come after all earlier ones.
 pub(crate) async fn finish(cx: &mut Context<'_>) -> Result<()> {
-    while !cx.pending.events.is_empty() {
-        let Pending { events, memory: _memory } = take(cx.pending);
-        // Events of one kind share their reads.
-        let kind =
-            |event: &Event| (event.check.constraint, event.check.is_removed, event.replacement.is_some());
-        for events in grouped(events, kind) {
+    while !cx.pending.is_empty() {
+        let mut events = take(cx.pending);
+        while let Some((action, batch)) = events.next_batch(&cx.workspace())? {
+            cx.count_steps(batch.len());
             cx.tick().await;
-            Box::pin(handle(events, cx)).await?;
+            Box::pin(handle(action, batch, cx)).await?;
         }
     }
     Ok(())
 }
 
 /// Handles events of one kind.
-async fn handle(events: Vec<Event>, cx: &mut Context<'_>) -> Result<()> {
-    let Some(&Event { action, check: Deferred { table, constraint, .. }, .. }) = events.first() else {
+async fn handle(action: Action, events: Vec<Event>, cx: &mut Context<'_>) -> Result<()> {
+    let Some(&Event { check: Deferred { table, constraint, .. }, .. }) = events.first() else {
         return Ok(());
     };
     if action != Action::NoAction {
@@ -139,17 +123,20 @@ async fn handle(events: Vec<Event>, cx: &mut Context<'_>) -> Result<()> {
 async fn act(reference: &Reference, action: Action, events: &[Event], cx: &mut Context<'_>) -> Result<()> {
     let keys = Vec::from_iter(events.iter().map(|event| &event.check.values[..]));
     let limit = if action == Action::Restrict { 1 } else { usize::MAX };
-    let mut memory = cx.budget.reserve();
-    let children = reference.children(&keys, limit, cx.transaction, cx.environment, &mut memory).await?;
+    let mut children = Queue::new(cx.workspace());
+    reference.children(&keys, limit, cx.transaction, cx.environment, &mut children).await?;
     let replacements =
         BTreeMap::from_iter(keys.into_iter().zip(events.iter().map(|event| &event.replacement)));
 
     let table = &*reference.child;
     let mut changer = Changer::new(reference.child.clone(), cx)?;
-    let mut children = children.into_iter();
-    while children.len() > 0 {
-        let mut batch = Vec::new();
-        for Child { key, row } in children.by_ref().take(BATCH_ROWS) {
+    while !children.is_empty() {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while batch.len() < BATCH_ROWS
+            && bytes < BATCH_BYTES
+            && let Some(mut row) = children.pop()?
+        {
+            let key = row.split_off(row.len() - reference.key().columns.len());
             let values = match action {
                 Action::NoAction | Action::Restrict => {
                     return Err(violation::restricted(reference, &key, cx.environment));
@@ -162,7 +149,9 @@ async fn act(reference: &Reference, action: Action, events: &[Event], cx: &mut C
                 Action::SetDefault => Some(defaults(reference, cx).await?),
             };
             let new = values.map(|values| with_key(reference, row.clone(), values)).transpose()?;
-            batch.push(Change { old: Some(Row::new(table, row)), new });
+            let change = Change { old: Some(Row::new(table, row)), new };
+            bytes += change.size();
+            batch.push(change);
         }
         changer.read_ahead(&batch, cx).await?;
         for change in batch {

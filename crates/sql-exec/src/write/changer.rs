@@ -124,9 +124,9 @@ impl Changer {
 
     pub async fn get(&self, key: &Bytes, cx: &mut Context<'_>) -> Result<Option<Bytes>> {
         // A `WITH` query may have written it since, if an expression was the first to ask for its rows.
-        match self.known.get(key).filter(|_| cx.transaction.written_at(key).is_none()) {
-            Some(value) => Ok(value.clone()),
-            None => cx.transaction.get(key.clone(), Mark::LATEST).await,
+        match self.known.get(key) {
+            Some(value) if !cx.transaction.has_written(key, None)? => Ok(value.clone()),
+            _ => cx.transaction.get(key.clone(), Mark::LATEST).await,
         }
     }
 

@@ -1,13 +1,13 @@
 //! Checks that no row refers to a key that does not exist.
 
-use std::collections::BTreeMap;
-
-use sql_catalog::{Deferral, Name, Table, keys};
+use sql_catalog::{Action, Deferral, Name, Table, keys};
 use sql_functions::Environment;
+use sql_spill::Queue;
 use sql_txn::{Deferred, Mark, Transaction};
 use sql_types::{Error, Oid, Result, Value, bail};
 
 use super::changer::Row;
+use super::events::{Event, Events};
 use super::references::Reference;
 use super::{project, violation};
 
@@ -73,24 +73,15 @@ async fn run_deferred(
     transaction: &mut Transaction,
     environment: &dyn Environment,
 ) -> Result<()> {
-    for checks in grouped(transaction.take_deferred(constraint), |check| (check.constraint, check.is_removed))
-    {
-        run(&checks, transaction, environment).await?;
+    let (workspace, mut events) = (transaction.workspace().clone(), Events::default());
+    let add = |check| events.add(Event { check, replacement: None }, Action::NoAction, || workspace.clone());
+    transaction.take_deferred(constraint, add)?;
+    while let Some((_, batch)) = events.next_batch(&workspace)? {
+        // Checks that find their rows among the transaction's writes never wait.
+        workspace.check_interrupt()?;
+        run(&Vec::from_iter(batch.into_iter().map(|event| event.check)), transaction, environment).await?;
     }
     Ok(())
-}
-
-/// Groups items by a key. The groups are in the order of their first items.
-pub(super) fn grouped<T, K: Ord>(items: Vec<T>, key: impl Fn(&T) -> K) -> Vec<Vec<T>> {
-    let (mut groups, mut positions) = (Vec::<Vec<T>>::new(), BTreeMap::new());
-    for item in items {
-        let position = *positions.entry(key(&item)).or_insert(groups.len());
-        match groups.get_mut(position) {
-            Some(group) => group.push(item),
-            None => groups.push(vec![item]),
-        }
-    }
-    groups
 }
 
 /// Runs checks of one side of one foreign key.
@@ -119,11 +110,16 @@ async fn find_violation(
     let failed = without_parent(reference, checks, transaction, environment).await?;
     if checks.iter().any(|check| check.is_removed) {
         let keys = Vec::from_iter(failed.iter().map(|check| &check.values[..]));
-        let mut memory = transaction.budget().reserve();
-        let children = reference.children(&keys, 1, transaction, environment, &mut memory).await?;
-        return Ok(children
-            .first()
-            .map(|child| violation::still_referenced(reference, &child.key, environment)));
+        let mut children = Queue::new(transaction.workspace().clone());
+        reference.children(&keys, 1, transaction, environment, &mut children).await?;
+        let error = |row: Vec<Value>| {
+            violation::still_referenced(
+                reference,
+                &row[row.len() - reference.key().columns.len()..],
+                environment,
+            )
+        };
+        return Ok(children.pop()?.map(error));
     }
     for check in failed {
         // The row may have been deleted or changed since.

@@ -7,6 +7,7 @@ mod actions;
 mod builds;
 mod changer;
 mod checks;
+mod events;
 mod references;
 mod upsert;
 mod views;
@@ -14,13 +15,15 @@ mod violation;
 
 use sql_catalog::{ColumnId, Table};
 use sql_ir::{Expr, Operator, Plan, RowRules, Var, Write, WriteKind};
+use sql_spill::Queue;
 use sql_types::{Error, Reservation, Result, Value};
 
 use crate::context::Context;
-use crate::operators::{Executor, RowBuffer, build};
-pub(crate) use actions::{Pending, finish};
+use crate::operators::{Executor, build};
+pub(crate) use actions::finish;
 use changer::{Change, Changer, Row};
 pub use checks::{check_deferred, set_constraints};
+pub(crate) use events::Events;
 pub use references::as_referenced;
 pub use views::maintain_view;
 
@@ -33,12 +36,12 @@ pub(crate) struct Written {
     /// The number of rows that it changed.
     pub count: u64,
     /// The whole rows, each followed by the values of [`Write::kept`], if they were wanted.
-    pub rows: RowBuffer,
+    pub rows: Queue<Vec<Value>>,
 }
 
 /// Runs a write to its end.
 pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Context<'_>) -> Result<Written> {
-    let mut written = Written { count: 0, rows: RowBuffer::new(cx.budget) };
+    let mut written = Written { count: 0, rows: Queue::new(cx.workspace()) };
     let mut changer = Changer::new(write.table.clone(), cx)?;
     let on_conflict = match &write.kind {
         WriteKind::Insert { on_conflict, .. } => on_conflict.as_ref(),
@@ -56,7 +59,9 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
         for (change, kept) in batch.into_iter().zip(kept) {
             cx.tick().await;
             // A statement changes a row only once, however often a join or a `WITH` query finds it.
-            if change.old.as_ref().is_some_and(|old| is_changed_by_statement(old.key(), cx)) {
+            if let Some(old) = &change.old
+                && is_changed_by_statement(old.key(), cx)?
+            {
                 continue;
             }
             let row = match (on_conflict, change) {
@@ -174,6 +179,6 @@ fn size_of_row(row: &[Value]) -> usize {
     2 * size_of::<Vec<Value>>() + row.iter().map(Value::size).sum::<usize>()
 }
 
-fn is_changed_by_statement(row_key: &[u8], cx: &Context<'_>) -> bool {
-    cx.transaction.written_at(row_key).is_some_and(|written| written > cx.mark)
+fn is_changed_by_statement(row_key: &[u8], cx: &mut Context<'_>) -> Result<bool> {
+    cx.transaction.has_written(row_key, Some(cx.mark))
 }

@@ -7,11 +7,12 @@ use bytes::Bytes;
 use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, Target, keys};
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, cast, coercion};
+use sql_spill::Queue;
 use sql_txn::{Mark, Span, Transaction};
-use sql_types::{Context, Error, Oid, Reservation, Result, Scalar, Type, Value, key};
+use sql_types::{Context, Error, Oid, Result, Scalar, Type, Value, key};
 
 use super::changer::Row;
-use super::{project, size_of_row};
+use super::{BATCH_BYTES, project};
 use crate::mutant::{Mutant, planted};
 
 /// The number of keys that one call asks for while it looks for children.
@@ -32,13 +33,6 @@ pub(super) fn foreign_keys(table: &Table) -> impl Iterator<Item = (&ForeignKey, 
         _ => None,
     });
     table.foreign_keys.iter().map(|key| (key, None)).chain(pending)
-}
-
-/// A row that refers to a key.
-pub(super) struct Child {
-    /// The key, as the parent has it.
-    pub key: Vec<Value>,
-    pub row: Vec<Value>,
 }
 
 impl Reference {
@@ -104,46 +98,48 @@ impl Reference {
         Ok(prefix(&self.parent, index, &self.key().parent_columns, values))
     }
 
-    /// Returns up to `limit` rows that refer to any of the parent's keys `wanted`, after all writes so far.
+    /// Finds up to `limit` rows that refer to any of the parent's keys `wanted`, after all writes so far. Each is followed
+    /// by that key, as the parent has it.
     pub async fn children(
         &self,
         wanted: &[&[Value]],
         limit: usize,
         transaction: &mut Transaction,
         environment: &dyn Environment,
-        memory: &mut Reservation,
-    ) -> Result<Vec<Child>> {
+        children: &mut Queue<Vec<Value>>,
+    ) -> Result<()> {
         let (table, names) = (&*self.child, environment.context().names);
         let (index, spans) = self.spans_of_children(wanted);
         let wanted = BTreeSet::from_iter(wanted.iter().copied());
-        let mut children = Vec::new();
         for span in spans {
             let (mut rest, mut page_keys) = (Some(span), limit.min(PAGE_KEYS));
             while let Some(span) = rest {
-                let page = transaction.scan(span, false, page_keys, Mark::LATEST).await?;
+                let page = transaction.scan(span.clone(), false, page_keys, Mark::LATEST).await?;
                 (rest, page_keys) = (page.rest, PAGE_KEYS);
                 let rows = if index.id == table.primary.id {
                     page.rows.into_iter().map(|(_, row)| Some(row)).collect()
                 } else {
                     let keys =
                         page.rows.iter().map(|(key, value)| keys::row_key(table, index, key, value, names));
-                    let keys = keys.collect::<Result<_>>()?;
-                    transaction.get_many(keys, Mark::LATEST).await?
+                    let keys = keys.collect::<Result<Vec<_>>>()?;
+                    let rows = transaction.get_first(&keys, Mark::LATEST.into(), BATCH_BYTES).await?;
+                    rest = page.rows.get(rows.len()).map(|(next, _)| span.resume_at(next, false)).or(rest);
+                    rows
                 };
                 for row in rows {
                     let row = row.ok_or_else(|| Error::corrupt(format!("index \"{}\"", index.name)))?;
-                    let row = Row::decode(table, &row, names)?;
+                    let mut row = Row::decode(table, &row, names)?;
                     let key = self.as_parent(&project(table, &row, &self.key().columns), environment);
                     let Some(key) = key.filter(|key| wanted.contains(&key[..])) else { continue };
-                    memory.grow(size_of_row(&row) + size_of_row(&key))?;
-                    children.push(Child { key, row });
-                    if children.len() >= limit {
-                        return Ok(children);
+                    row.extend(key);
+                    children.push(row)?;
+                    if children.len() >= limit as u64 {
+                        return Ok(());
                     }
                 }
             }
         }
-        Ok(children)
+        Ok(())
     }
 
     /// Returns the index that begins with the most referencing columns, and its spans in which the children must be.

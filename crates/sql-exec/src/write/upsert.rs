@@ -56,7 +56,7 @@ pub(super) async fn run(
     let Some(action) = &on_conflict.update else { return Ok(None) };
 
     let key = row_key(&table, &index, &key, &value, cx)?;
-    if is_changed_by_statement(&key, cx) {
+    if is_changed_by_statement(&key, cx)? {
         return Err(error!(CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
             .with_hint(
                 "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
@@ -74,7 +74,7 @@ pub(super) async fn run(
     }
     let updated = assign(&table, existing.clone(), &action.assignments, cx).await?;
     // These expressions may have run a `WITH` query that changes the row.
-    if is_changed_by_statement(&key, cx) {
+    if is_changed_by_statement(&key, cx)? {
         return Ok(None);
     }
     changer

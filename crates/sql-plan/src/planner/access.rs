@@ -265,7 +265,7 @@ impl Planner {
             Access::Union(paths) => {
                 let input = Box::new(Operator::Append(paths.into_iter().map(scan).collect()));
                 let keys = key.into_iter().map(|key| Expr::Var(key, Type::BYTEA)).collect();
-                (Operator::Distinct { input, keys }, conditions)
+                (Operator::Distinct { input, keys, columns: Vec::new() }, conditions)
             }
         };
         Built { operator: self.filter(input, rest), ordered }

@@ -117,7 +117,10 @@ impl Planner {
         want: &Want,
     ) -> Result<Built> {
         let Built { operator, ordered } = self.build(input, conditions, &want.loosely())?;
-        Ok(Built { operator: Operator::Distinct { input: Box::new(operator), keys }, ordered })
+        Ok(Built {
+            operator: Operator::Distinct { input: Box::new(operator), keys, columns: Vec::new() },
+            ordered,
+        })
     }
 
     fn sort(
@@ -194,7 +197,9 @@ impl Planner {
         }
         let result = match operator {
             SetOperator::Union if all => Operator::Append(arms),
-            SetOperator::Union => Operator::Distinct { input: Box::new(Operator::Append(arms)), keys },
+            SetOperator::Union => {
+                Operator::Distinct { input: Box::new(Operator::Append(arms)), keys, columns: Vec::new() }
+            }
             SetOperator::Intersect | SetOperator::Except => {
                 let inputs =
                     arms.try_into().map_err(|_| Error::internal("a set operation lacks an input"))?;

@@ -287,6 +287,11 @@ fn nested_loop(left: Operator, right: Operator, outer: bool, want: &Want) -> Ope
             let (scan, condition) = (Scan { expected: want.limit, ..(**scan).clone() }, condition.cloned());
             Operator::Lookup(Box::new(Lookup { left, scan, condition, outer, columns: Vec::new() }))
         }
-        _ => Operator::Join { left: Box::new(left), right: Box::new(right), outer: outer.then(Vec::new) },
+        _ => Operator::Join {
+            left: Box::new(left),
+            right: Box::new(right),
+            outer: outer.then(Vec::new),
+            columns: Vec::new(),
+        },
     }
 }

@@ -105,11 +105,12 @@ impl Pruner<'_> {
                 self.exprs(materialize.keys.iter().chain(&materialize.probes));
                 &mut materialize.input
             }
-            Operator::Join { left, right, outer } => {
+            Operator::Join { left, right, outer, columns } => {
                 if let Some(cleared) = outer {
                     *cleared = self.used_of(right);
                 }
                 self.operator(right)?;
+                *columns = self.used_of(left);
                 left
             }
             Operator::Lookup(lookup) => {
@@ -124,7 +125,8 @@ impl Pruner<'_> {
                 self.exprs(partition.iter().chain(&*order));
                 input
             }
-            Operator::Distinct { input, keys } => {
+            Operator::Distinct { input, keys, columns } => {
+                *columns = self.used_of(input);
                 self.exprs(&*keys);
                 input
             }

@@ -21,6 +21,10 @@ pub(super) struct Lines {
 }
 
 impl Lines {
+    pub fn expecting_data() -> Self {
+        Self { is_partial: true, ..Self::default() }
+    }
+
     /// Returns the next line without its end.
     pub fn next<'a>(&mut self, data: &'a [u8], format: Format) -> Result<Option<&'a [u8]>> {
         if self.has_ended {

@@ -5,12 +5,14 @@
 mod encoding;
 mod fields;
 mod lines;
+mod pieces;
 mod read;
 mod write;
 
 use sql_types::Type;
 
 pub(crate) use encoding::Encoding;
+pub(crate) use pieces::{Kept, Pieces};
 pub(crate) use read::{Data, Reader};
 pub(crate) use write::Writer;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use sql_exec::RowSource;
 use sql_types::{Budget, Context, Error, Reservation, Result, Value, bail, binary, error, text};
 
@@ -24,6 +25,12 @@ impl Data {
 
     pub fn size(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Removes all bytes, and returns them.
+    pub fn take(&mut self) -> Bytes {
+        self.memory.clear();
+        std::mem::take(&mut self.bytes).into_boxed_slice().into()
     }
 
     pub fn append(&mut self, bytes: &[u8]) -> Result<()> {
@@ -62,16 +69,20 @@ impl RowSource for Reader {
 
 impl Reader {
     pub fn new(table: String, layout: Layout) -> Self {
-        Self { table, layout: Arc::new(layout), data: None, lines: Lines::default() }
+        Self { table, layout: Arc::new(layout), data: None, lines: Lines::expecting_data() }
     }
 
-    /// Gives it all data at once.
-    pub fn begin(&mut self, data: Arc<Data>) {
-        self.data = Some(data);
+    /// Returns how much of its data it has not turned into rows.
+    pub fn unread_bytes(&self) -> usize {
+        bytes(&self.data).len() - self.lines.at
     }
 
     /// Gives it more data. Unless that `is_last`, it stops before a row that may be incomplete.
     pub fn extend(&mut self, more: &Data, is_last: bool, budget: &Budget) -> Result<()> {
+        // Otherwise a line without an end would be kept until the memory is used up.
+        if self.layout.format != Format::Binary {
+            bounded(&bytes(&self.data)[self.lines.at..])?;
+        }
         let mut data = Data::new(budget);
         data.append(&bytes(&self.data)[self.lines.at..])?;
         data.append(&more.bytes)?;
@@ -197,8 +208,8 @@ fn unexpected_end() -> Error {
 
 /// A line is copied several times before its values count against the memory of the session.
 fn bounded(line: &[u8]) -> Result<&[u8]> {
-    if line.len() > Value::MAX_BYTES {
-        bail!(PROGRAM_LIMIT_EXCEEDED, "a line of COPY exceeds {} MiB", Value::MAX_BYTES >> 20);
+    if line.len() > Value::max_bytes() {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "a line of COPY exceeds {} MiB", Value::max_bytes() >> 20);
     }
     Ok(line)
 }

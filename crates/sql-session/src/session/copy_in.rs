@@ -1,16 +1,18 @@
 //! Receives the data of `COPY FROM`.
 //!
-//! The other steps wait meanwhile. The data then becomes one step, which a replay can run again. It stays in memory,
-//! unless there is much of it and the table is empty: see [`load`](super::load).
+//! The other steps wait meanwhile. The data then becomes one step, which a replay can run again. It stays in the
+//! gateway, unless there is much of it and the table is empty: see [`load`](super::load).
 
+use bytes::Bytes;
 use sql_exec::Execution;
+use sql_spill::Tape;
 use sql_types::{Error, Oid, Result, Type, error};
 use sql_wire::{Kind, Request};
 
 use super::load::Loading;
 use super::step::{Action, Copied, Step};
 use super::{Block, Ending, Session};
-use crate::copy::{Data, Reader};
+use crate::copy::{Data, Pieces, Reader};
 use crate::portal::Tag;
 
 /// A `COPY FROM` that only lacks its data.
@@ -35,13 +37,16 @@ pub(super) struct Receiving {
     origin: Origin,
     /// What has not been read yet.
     pub data: Data,
+    /// The data before that, if there is no load.
+    pub pieces: Tape<Bytes>,
     pub loading: Loading,
 }
 
 impl Session {
     pub(super) fn begin_receiving(&mut self, copy: Box<CopyIn>, origin: Origin) {
-        let data = Data::new(&self.identity.budget);
-        self.receiving = Some(Box::new(Receiving { copy, origin, data, loading: Loading::Undecided }));
+        let (data, pieces) = (Data::new(&self.identity.budget), Tape::new(self.identity.workspace()));
+        self.receiving =
+            Some(Box::new(Receiving { copy, origin, data, pieces, loading: Loading::Undecided }));
     }
 
     /// Returns whether a `COPY` waits for data.
@@ -83,10 +88,7 @@ impl Session {
         };
         let is_simple = self.receiving.insert(receiving).origin != Origin::Execute;
         let Some(data) = data else { return Ok(()) };
-        self.queue.push_front(Step::new(
-            Action::Copy { data: data.map_err(too_much), is_simple },
-            self.statement_time,
-        ));
+        self.queue.push_front(Step::new(Action::Copy { data, is_simple }, self.statement_time));
         self.run_steps().await?;
         self.flush().await
     }
@@ -97,11 +99,10 @@ impl Session {
         let Receiving { copy, origin, loading, .. } =
             *self.receiving.take().ok_or_else(|| Error::internal("data has no COPY"))?;
         let count = match copied {
-            Copied::InMemory(data) => {
-                let (CopyIn { mut execution, mut reader, .. }, scope) = (*copy, self.scope()?);
-                reader.begin(data);
-                execution.insert_all(Box::new(reader));
-                execution.next(&mut self.runtime(&scope)?.0).await.map_err(too_much)?;
+            Copied::InGateway(pieces) => {
+                let (CopyIn { mut execution, reader, .. }, scope) = (*copy, self.scope()?);
+                execution.insert_all(Box::new(Pieces::new(reader, pieces, &self.identity.budget)));
+                execution.next(&mut self.runtime(&scope)?.0).await?;
                 self.leave(scope);
                 execution.changed()
             }
@@ -119,13 +120,4 @@ impl Session {
         }
         Ok(None)
     }
-}
-
-fn too_much(error: Error) -> Error {
-    if error.state != sql_types::SqlState::OUT_OF_MEMORY {
-        return error;
-    }
-    error.with_hint(
-        "Load the rows into an empty table or in several transactions, or raise --memory-bytes of kv-sql.",
-    )
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use sql_catalog::OnCommit;
 use sql_exec::RowSource;
+use sql_spill::Tape;
 use sql_txn::{Load, conflict};
 use sql_types::{Context, Oid, Result, Value};
 
@@ -22,7 +23,7 @@ const BYTES_PER_CHANGE: usize = 100;
 
 pub(super) enum Loading {
     Undecided,
-    /// The data stays in memory.
+    /// The data stays in the gateway.
     Declined,
     Running(Box<Running>),
     Ended,
@@ -58,9 +59,14 @@ impl RowSource for Batch {
 }
 
 impl Session {
-    /// Moves the data that has arrived to the store, if that is worth it and the table allows it.
+    /// Once enough data has arrived, moves it to the store if the table allows that, and otherwise sets it aside.
     pub(super) async fn load(&mut self, receiving: &mut Receiving, is_last: bool) -> Result<()> {
-        if !is_last && receiving.data.size() < self.gateway.database.limits().operations * BYTES_PER_CHANGE {
+        let mut least = self.gateway.database.limits().operations * BYTES_PER_CHANGE;
+        if let Loading::Running(running) = &receiving.loading {
+            // The reader starts a long row again each time, so the amount has to double.
+            least = least.max(lock(&running.reader).unread_bytes());
+        }
+        if !is_last && receiving.data.size() < least {
             return Ok(());
         }
         let client = self.identity.client.clone();
@@ -70,7 +76,9 @@ impl Session {
                 loading => loading?,
             };
         }
-        let Loading::Running(running) = &mut receiving.loading else { return Ok(()) };
+        let Loading::Running(running) = &mut receiving.loading else {
+            return receiving.pieces.push(receiving.data.take());
+        };
         let data = replace(&mut receiving.data, Data::new(&self.identity.budget));
         lock(&running.reader).extend(&data, is_last, &self.identity.budget)?;
         // A replay would only meet the same conflict again.
@@ -104,7 +112,7 @@ impl Session {
             execution.insert_all(Box::new(Batch { reader: running.reader.clone(), rows }));
             execution.next(&mut self.runtime(&scope)?.0).await?;
             self.leave(scope);
-            self.transaction()?.spill(&mut running.load, mark).await?;
+            self.transaction()?.end_batch(&mut running.load, mark).await?;
             running.rows += execution.changed();
             if execution.changed() < rows as u64 {
                 return Ok(());
@@ -118,10 +126,9 @@ impl Session {
             self.load(receiving, true).await?;
         }
         let Loading::Running(running) = replace(&mut receiving.loading, Loading::Ended) else {
-            return Ok(Copied::InMemory(Arc::new(replace(
-                &mut receiving.data,
-                Data::new(&self.identity.budget),
-            ))));
+            receiving.pieces.push(receiving.data.take())?;
+            let pieces = replace(&mut receiving.pieces, Tape::new(self.identity.workspace()));
+            return self.log.keep(pieces).map(Copied::InGateway);
         };
         let (sequences, random) = (self.state.sequences.clone(), lock(&self.identity.inputs).position());
         Ok(Copied::InStore(Arc::new(Loaded {

@@ -6,6 +6,7 @@
 mod copy_in;
 mod extended;
 mod load;
+mod log;
 mod planning;
 mod replay;
 mod run;
@@ -20,6 +21,7 @@ use std::time::Duration;
 use imbl::OrdMap;
 use sql_catalog::SearchPath;
 use sql_exec::Runtime;
+use sql_spill::Workspace;
 use sql_system::Namespace;
 use sql_txn::{Temporaries, Transaction};
 use sql_types::datetime::Timestamp;
@@ -28,7 +30,8 @@ use sql_wire::{Kind, Request, Response, TransactionStatus};
 
 pub(crate) use self::copy_in::CopyIn;
 use self::copy_in::Receiving;
-use self::replay::{Fallback, Log};
+use self::log::Log;
+use self::replay::Fallback;
 pub(crate) use self::run::{Layout, Started};
 use self::step::{Action, Skip, Step};
 pub(crate) use self::transaction::{Block, Ending, Savepoint};
@@ -109,6 +112,7 @@ impl Session {
             inputs: Mutex::default(),
             large_values: Mutex::new(LargeValues::new()),
             has_worked_hard: false.into(),
+            has_default_timeout: false.into(),
         });
         let state = State {
             block: Block::None,
@@ -128,8 +132,9 @@ impl Session {
             temporaries: Temporaries::new(&gateway.database, &budget),
             statement_time: identity.client.now(),
             source: None,
+            // A statement that is interrupted must still be recorded, and the other half is for the statements themselves.
+            log: Log::new(Workspace { budget: budget.for_session(), host: None, ..identity.workspace() }),
             identity,
-            log: Log::new(&budget),
             gateway,
             state,
             portals: Portals::new(),
@@ -239,9 +244,7 @@ impl Session {
             return Err(sql_txn::conflict());
         }
         Ok(self.transaction.get_or_insert_with(|| {
-            let mut transaction = self.temporaries.begin(&self.identity.budget);
-            transaction.allow_large_commit(true);
-            transaction
+            self.temporaries.begin(&self.identity.budget, Some(self.identity.clone()))
         }))
     }
 

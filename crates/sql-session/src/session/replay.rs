@@ -5,71 +5,13 @@
 
 use std::collections::VecDeque;
 
-use sql_types::{Budget, Error, Reservation, Result};
+use sql_types::{Error, Result};
 
-use super::step::{Action, Step};
+use super::log::held_cursors;
+use super::step::Step;
 use super::{Portals, Session, State};
 use crate::output::Replay;
 use crate::{Event, lock};
-
-/// How many steps a log has room for between transactions.
-const SPARE_STEPS: usize = 64;
-
-/// The steps of a transaction, and the state before the first.
-pub(super) struct Log {
-    start: Option<(State, Portals)>,
-    steps: Vec<Step>,
-    /// Whether the transaction cannot be replayed, usually because its steps did not fit into memory.
-    is_abandoned: bool,
-    memory: Reservation,
-}
-
-impl Log {
-    pub fn new(session: &Budget) -> Self {
-        // The other half is left for the statements themselves.
-        Self { start: None, steps: Vec::new(), is_abandoned: false, memory: session.for_session().reserve() }
-    }
-
-    pub fn record(&mut self, step: &Step, state: &State, portals: &Portals) {
-        if self.is_abandoned {
-            return;
-        }
-        let body = if let Action::Request { request, .. } = &step.action { request.size() } else { 0 };
-        if self.memory.grow(2 * size_of::<Step>() + body).is_err() {
-            return self.abandon();
-        }
-        self.start.get_or_insert_with(|| (state.clone(), held_cursors(portals)));
-        self.steps.push(Step { is_repeated: true, ..step.clone() });
-    }
-
-    /// Removes the last step, because others take its place.
-    pub fn retract(&mut self) {
-        self.steps.pop();
-    }
-
-    pub fn is_abandoned(&self) -> bool {
-        self.is_abandoned
-    }
-
-    pub fn abandon(&mut self) {
-        self.clear();
-        self.is_abandoned = true;
-    }
-
-    fn clear(&mut self) {
-        self.steps.clear();
-        self.steps.shrink_to(SPARE_STEPS);
-        self.memory.clear();
-        (self.start, self.is_abandoned) = (None, false);
-    }
-}
-
-fn held_cursors(portals: &Portals) -> Portals {
-    portals
-        .iter()
-        .filter_map(|(name, portal)| portal.copy_if_held().map(|copy| (name.clone(), copy)))
-        .collect()
-}
 
 /// The session as the client knows it, for the case that a replay gives other responses.
 pub(super) struct Fallback {
@@ -82,11 +24,10 @@ pub(super) struct Fallback {
 }
 
 impl Session {
-    /// Begins the next attempt, and queues the steps of the transaction.
-    pub(super) async fn start_over(&mut self) -> Result<()> {
-        let (Some(transaction), Some((state, portals)), Some(step)) =
-            (&mut self.transaction, &self.log.start, self.log.steps.last().cloned())
-        else {
+    /// Begins the next attempt, and queues the steps of the transaction. `step` has met the conflict.
+    pub(super) async fn start_over(&mut self, step: &Step) -> Result<()> {
+        let transaction = self.transaction.as_mut().filter(|transaction| transaction.may_start_over());
+        let (Some(transaction), Some((state, portals))) = (transaction, &self.log.start) else {
             return Err(sql_txn::conflict());
         };
         loop {
@@ -106,11 +47,11 @@ impl Session {
         }
         let unsent = self.output.rewind();
         if self.output.replay() != Replay::Done && self.fallback.is_none() {
+            let step = Step { is_repeated: true, ..step.clone() };
             self.fallback =
                 Some(Box::new(Fallback { state, portals, unsent, step, queue: self.queue.clone() }));
         }
-        self.log.steps.drain(..).rev().for_each(|step| self.queue.push_front(step));
-        self.log.memory.clear();
+        self.log.take_steps().rev().for_each(|step| self.queue.push_front(step));
         lock(&self.identity.inputs).rewind();
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sql_exec::Execution;
 use sql_functions::Environment;
+use sql_spill::Position;
 use sql_types::{Result, Value, bail, error};
 use sql_wire::{Column, Formats};
 
@@ -11,6 +12,7 @@ use super::{Block, CopyIn, Ending, Session};
 use crate::cursor_memory::CursorMemory;
 use crate::output::Replay;
 use crate::portal::{Lifetime, Portal, Progress, Rows, Source, Tag};
+use crate::role;
 use crate::scope::Scope;
 use crate::statement::{Command, Planned, Verb, check_same_result};
 use crate::utility::Outcome;
@@ -109,10 +111,17 @@ impl Session {
         if planned.writes && scope.values.is_read_only {
             check_only_temporary(planned, scope)?;
         }
-        scope.catalog().require_all(scope.role, &planned.plan.requirements)?;
+        self.check_privileges(planned, scope)?;
         self.state.has_queried = true;
         self.state.has_written |= planned.writes;
         Ok(Execution::new(planned.plan.clone(), parameters, &mut self.runtime(scope)?.0))
+    }
+
+    pub(crate) fn check_privileges(&mut self, planned: &Planned, scope: &Scope) -> Result<()> {
+        scope.catalog().require_all(scope.role, &planned.plan.requirements)?;
+        let Some(present) = self.transaction()?.present_catalog().cloned() else { return Ok(()) };
+        role::current(&self.identity.login, scope.values.role.as_deref(), &present)?;
+        present.require_all(scope.role, &planned.plan.requirements)
     }
 
     /// Sends the next rows of a portal that has started. Returns its tag, or `None` if it has stopped at the limit.
@@ -158,11 +167,12 @@ impl Session {
         let mut rows = 0;
         while rows < limit {
             let (mut runtime, output) = self.runtime(&scope)?;
+            let stored_row;
             let row = match &mut source {
                 Source::Running(execution) => execution.next(&mut runtime).await?,
                 Source::Stored(stored, next) => {
-                    *next += 1;
-                    stored.rows.get(*next - 1).map(Vec::as_slice)
+                    stored_row = stored.rows.read(next)?;
+                    stored_row.as_deref()
                 }
                 Source::Exhausted => None,
             };
@@ -188,7 +198,9 @@ impl Session {
     /// Sends the responses if there are enough of them, and now and then lets other tasks run.
     pub(crate) async fn after_row(&mut self, rows: u64) -> Result<()> {
         // A single write is answered after its commit, so that it can always be repeated.
-        if self.output.is_full() && !(self.state.has_written && self.state.block == Block::None) {
+        if self.output.is_full() && self.state.has_written && self.state.block == Block::None {
+            self.output.set_aside(|| self.identity.workspace())?;
+        } else if self.output.is_full() {
             self.send_part().await?;
         }
         if rows.is_multiple_of(ROWS_PER_TURN) {
@@ -218,11 +230,11 @@ impl Session {
             {
                 let memory = portal.cursor_memory.take().unwrap_or_else(|| CursorMemory::new(&self.identity));
                 scope.cursor_budget = Some(memory.budget.clone());
-                let mut rows = Rows::new(&memory.budget);
+                let mut rows = Rows::new(self.identity.workspace().with_budget(&memory.budget));
                 while let Some(row) = execution.next(&mut self.runtime(&scope)?.0).await? {
-                    rows.push(row.to_vec())?;
+                    rows.rows.push(row.to_vec())?;
                 }
-                *source = Source::Stored(Arc::new(rows.hold(memory, &self.identity)?), 0);
+                *source = Source::Stored(Arc::new(rows.hold(memory, &self.identity)?), Position::default());
             }
             self.portals.insert(name, portal);
         }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use futures_util::FutureExt;
 use sql_txn::Transaction;
@@ -10,9 +11,10 @@ use sql_types::{Error, Reservation, Result, SqlState};
 use sql_wire::{Kind, Request, Response, TransactionStatus};
 
 use super::load::Loaded;
+use super::log::Spilled;
 use super::{Block, Ending, Session};
 use crate::client::interruptible;
-use crate::copy::Data;
+use crate::copy::Kept;
 use crate::output::Replay;
 use crate::{Event, lock};
 
@@ -25,7 +27,7 @@ pub(super) struct Script {
 /// The rows of `COPY FROM`.
 #[derive(Clone)]
 pub(super) enum Copied {
-    InMemory(Arc<Data>),
+    InGateway(Kept),
     InStore(Arc<Loaded>),
 }
 
@@ -43,6 +45,8 @@ pub(super) enum Action {
     Confirm,
     /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
     Ready { is_sync: bool },
+    /// Stands for steps of a replay that are in scratch space.
+    Spilled(Spilled),
 }
 
 impl Action {
@@ -54,7 +58,7 @@ impl Action {
             Self::Refusal { kind, .. } => is_simple(*kind),
             Self::Copy { is_simple, .. } => *is_simple,
             Self::Statement { .. } => true,
-            Self::Confirm | Self::Ready { .. } => false,
+            Self::Confirm | Self::Ready { .. } | Self::Spilled(_) => false,
         }
     }
 }
@@ -88,6 +92,10 @@ impl Session {
         while self.has_step()
             && let Some(step) = self.queue.pop_front()
         {
+            if let Action::Spilled(spilled) = step.action {
+                spilled.unfold(step.time)?.into_iter().rev().for_each(|step| self.queue.push_front(step));
+                continue;
+            }
             self.log.record(&step, &self.state, &self.portals);
             if step.is_repeated && !self.output.has_rows_to_repeat() {
                 self.discard_unseen_values();
@@ -102,6 +110,7 @@ impl Session {
                 self.forget_transaction();
             }
         }
+        self.transaction.iter_mut().for_each(Transaction::release_locks);
         Ok(())
     }
 
@@ -118,6 +127,7 @@ impl Session {
         // The time of a statement includes all that is repeated for it.
         if !step.is_repeated {
             identity.client.start_statement(self.state.settings.current.statement_timeout);
+            identity.has_default_timeout.store(self.state.settings.current.has_default_timeout(), Relaxed);
         }
         let mut result = interruptible(&*identity.client, self.perform(step)).await;
         let unused = self.transaction.as_mut().and_then(Transaction::end_statement);
@@ -202,7 +212,7 @@ impl Session {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
         if error.state.is_conflict() && self.output.replay() != Replay::Diverged {
-            match interruptible(&*client, self.start_over()).await {
+            match interruptible(&*client, self.start_over(&step)).await {
                 Ok(()) => return Ok(()),
                 Err(failure) if failure.state.is_conflict() => {}
                 Err(failure) => error = failure,

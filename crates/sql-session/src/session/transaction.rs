@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_schema::Job;
-use sql_txn::{Mark, Transaction};
+use sql_txn::Mark;
 use sql_types::{Reservation, Result};
 
 use super::Session;
@@ -149,7 +149,6 @@ impl Session {
             return self.roll_back();
         }
         self.state.block = Block::Failed;
-        self.transaction.iter_mut().for_each(Transaction::release_lock);
         if self.state.savepoints.is_empty() {
             // Nothing can save it, so its claims and its memory need not wait for the client.
             self.doom();

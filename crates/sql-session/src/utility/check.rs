@@ -2,7 +2,7 @@
 
 use pg_query::protobuf::CallStmt;
 use sql_functions::Environment;
-use sql_types::{Notice, Result, Scalar, Severity, SqlState, Value, bail};
+use sql_types::{Error, Notice, Result, Scalar, Severity, SqlState, Value, bail};
 
 use super::{Outcome, constant_text};
 use crate::Session;
@@ -15,6 +15,9 @@ pub(super) fn calls(statement: &CallStmt, procedure: &str) -> bool {
 
 impl Session {
     pub(super) async fn check_tables(&mut self, statement: &CallStmt) -> Result<Outcome> {
+        if self.transaction()?.present_catalog().is_some() {
+            return Err(Error::unsupported("kv_check in a transaction that has imported its snapshot"));
+        }
         self.state.has_queried = true;
         self.lift_default_timeout();
         let scope = self.scope()?;

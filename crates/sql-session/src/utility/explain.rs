@@ -21,7 +21,7 @@ impl Session {
             _ => (self.plan(query.into(), Some(types).filter(|types| !types.is_empty()))?, parameters),
         };
         let scope = self.scope()?;
-        scope.namespace.catalog.require_all(scope.role, &planned.plan.requirements)?;
+        self.check_privileges(&planned, &scope)?;
         let lines = sql_plan::explain(&planned.plan, &parameters, &scope);
         self.returns("EXPLAIN", lines.into_iter().map(|line| vec![Value::text(without_controls(&line))]))
     }

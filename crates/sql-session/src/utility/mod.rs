@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{DefElem, KeywordKind, Node, a_const};
+use sql_spill::Position;
 use sql_types::{Error, Result, Type, Value, bail};
 use sql_wire::Column;
 
@@ -45,7 +46,7 @@ impl Session {
             NodeEnum::ExecuteStmt(statement) => return self.execute_prepared(statement).await,
             NodeEnum::ExplainStmt(statement) => return self.explain(statement, parameters, types).await,
             NodeEnum::CopyStmt(statement) => return self.copy(statement).await,
-            NodeEnum::VariableSetStmt(statement) => self.set(statement)?,
+            NodeEnum::VariableSetStmt(statement) => self.set(statement).await?,
             NodeEnum::ConstraintsSetStmt(statement) => self.set_constraints(statement).await?,
             NodeEnum::DeclareCursorStmt(statement) => self.declare(statement, parameters, types)?,
             NodeEnum::ClosePortalStmt(statement) => self.close_cursor(&statement.portalname)?,
@@ -118,6 +119,7 @@ impl Session {
             let name = command_name(tree.own_text());
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name} in a read-only transaction");
         }
+        self.transaction()?.check_may_write()?;
         (self.state.has_queried, self.state.has_written) = (true, true);
         let (scope, temporary_schema, mut notices) = (self.scope()?, self.temporary_name.clone(), Vec::new());
         let cursors = self.portals.values().filter(|portal| portal.lifetime != Lifetime::Session);
@@ -148,9 +150,12 @@ impl Session {
 
     /// Returns the outcome of a statement whose rows are all known.
     fn returns(&self, tag: &'static str, rows: impl IntoIterator<Item = Vec<Value>>) -> Result<Outcome> {
-        let mut stored = Rows::new(&self.identity.budget);
-        rows.into_iter().try_for_each(|row| stored.push(row))?;
-        Ok(Outcome::Returns(Progress::Returning(Source::Stored(Arc::new(stored), 0), tag.into())))
+        let mut stored = Rows::new(self.identity.workspace());
+        rows.into_iter().try_for_each(|row| stored.rows.push(row))?;
+        Ok(Outcome::Returns(Progress::Returning(
+            Source::Stored(Arc::new(stored), Position::default()),
+            tag.into(),
+        )))
     }
 
     /// Refuses a statement unless it is alone in its transaction.

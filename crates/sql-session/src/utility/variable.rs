@@ -9,7 +9,7 @@ use crate::Session;
 use crate::settings::switch;
 
 impl Session {
-    pub(super) fn set(&mut self, statement: &VariableSetStmt) -> Result<&'static str> {
+    pub(super) async fn set(&mut self, statement: &VariableSetStmt) -> Result<&'static str> {
         let VariableSetStmt { name, args, is_local, .. } = statement;
         if *is_local {
             self.warn_outside_block("SET LOCAL");
@@ -28,10 +28,23 @@ impl Session {
             Kind::VarSetMulti if name == "SESSION CHARACTERISTICS" => {
                 self.set_modes(args, "default_", *is_local)?
             }
+            Kind::VarSetMulti if name == "TRANSACTION SNAPSHOT" => {
+                self.import_snapshot(&value_of(name, args)?).await?
+            }
             Kind::VarResetAll => self.state.settings.reset_all()?,
             Kind::VarSetMulti | Kind::Undefined => return Err(Error::unsupported(format!("SET {name}"))),
         }
         Ok(if matches!(statement.kind(), Kind::VarReset | Kind::VarResetAll) { "RESET" } else { "SET" })
+    }
+
+    async fn import_snapshot(&mut self, name: &str) -> Result<()> {
+        self.warn_outside_block("SET TRANSACTION");
+        if self.state.has_queried || self.state.has_written || !self.state.savepoints.is_empty() {
+            bail!(ACTIVE_SQL_TRANSACTION, "SET TRANSACTION SNAPSHOT must be called before any query");
+        }
+        self.transaction()?.import_snapshot(name).await?;
+        self.state.has_queried = true;
+        Ok(())
     }
 
     fn set_one(&mut self, name: &str, value: Option<&str>, is_local: bool) -> Result<()> {

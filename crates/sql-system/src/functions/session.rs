@@ -45,6 +45,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(number.and_then(|number| ENCODINGS.split(' ').nth(number)).unwrap_or("").value())
     }),
     stable("pg_char_to_encoding", &[NAME], INT4, encoding_number),
+    Function::new("pg_export_snapshot", &[], TEXT, Body::ExportSnapshot).volatile(),
     sequence("nextval", &[REGCLASS], SequenceCall::Nextval),
     sequence("currval", &[REGCLASS], SequenceCall::Currval),
     sequence("lastval", &[], SequenceCall::Lastval),

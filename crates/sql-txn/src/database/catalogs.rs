@@ -19,9 +19,8 @@ use sql_catalog::{Catalog, keys};
 use sql_types::Result;
 
 use super::{decode_number, descriptors, encode_number};
-use crate::large_commit::Change;
 use crate::mutant::{Mutant, planted};
-use crate::{Condition, Moment, Store, lock};
+use crate::{Change, Condition, Moment, Store, lock};
 
 const VERSION: Bytes = Bytes::from_static(keys::VERSION);
 
@@ -202,6 +201,12 @@ impl Catalogs {
             }
         })
         .await
+    }
+
+    /// Returns the catalog of any timestamp.
+    pub async fn stored_at(&self, timestamp: u64) -> Result<Arc<Catalog>> {
+        self.load(Observation { version: read_version(&*self.store, Some(timestamp)).await?.0, timestamp })
+            .await
     }
 
     /// Returns the catalog at a fresh timestamp.

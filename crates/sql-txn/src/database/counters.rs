@@ -79,7 +79,7 @@ impl Database {
             let conditions = Vec::from_iter((!planted(Mutant::BlockIsTakenBlindly)).then_some(is_same));
             let changes = vec![(key.clone(), Some(encode_number(run.last())))];
             // `TRUNCATE` needs new ids, and they are drawn outside its transaction.
-            let write = Write { conditions, changes, priority: None, frees_space: key == keys::IDS };
+            let write = Write { conditions, changes, frees_space: key == keys::IDS, ..Write::default() };
             // An unknown outcome wastes a block at worst.
             if let Outcome::Applied(_) = self.store().write(write).await? {
                 *block = Block { unused: run.first + count..run.last() + 1, size };

@@ -5,7 +5,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
-use sql_catalog::{Catalog, Lock, keys};
+use sql_catalog::{Catalog, keys};
 use sql_types::{Result, SqlState};
 
 use super::Observation;
@@ -43,10 +43,6 @@ pub(super) async fn read(
             return Err(error);
         }
         _ => read_all(store, &mut catalog, timestamp).await?,
-    }
-    if let Some(lock) = catalog.lock().cloned() {
-        let written = store.get(keys::LOCK.into(), Some(timestamp)).await?.written;
-        catalog.set_lock(Lock { timestamp: written.unwrap_or(timestamp), ..Lock::clone(&lock) });
     }
     Ok(catalog)
 }

@@ -1,5 +1,6 @@
 //! Keeps the records of this gateway's loads alive, and discards the rows of those that have stopped.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -51,13 +52,15 @@ async fn round(database: &Database, beat: i64, records: &mut Records) -> Result<
         let changes = if lock(&database.0.loads).contains(key) {
             vec![(key.clone(), Some(encode_number(beat)))]
         } else if *rounds >= TIMEOUT_ROUNDS {
-            // A large commit only looks for the record when it takes its lock.
+            // A large commit of version 0.2.0 only looks for the record when it takes its lock.
             conditions.push(Condition::Is(keys::LOCK.into(), None));
             let ([table, start, end], []) = key[keys::LOADS.len()..].as_chunks() else {
                 return Err(Error::corrupt("the record of a load"));
             };
             let [table, start, end] = [*table, *start, *end].map(Oid::from_be_bytes);
-            let jobs = (start..end).map(|storage| keys::job(&keys::storage_prefix(table, storage)));
+            // The first storage is that of the rows.
+            let storages = BTreeSet::from_iter((start..end).chain([keys::storage_of_chunks(start)]));
+            let jobs = storages.into_iter().map(|storage| keys::job(&keys::storage_prefix(table, storage)));
             jobs.map(|job| (job, Some(Bytes::new()))).chain([(key.clone(), None)]).collect()
         } else {
             continue;

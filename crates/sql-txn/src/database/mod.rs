@@ -8,12 +8,14 @@ mod gateways;
 mod groups;
 mod jobs;
 mod loads;
-mod locks;
+mod old_commits;
+mod owners;
 mod records;
 mod repair;
 mod sequences;
 mod series;
 mod setval;
+mod snapshots;
 mod temporaries;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,19 +25,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{join3, join5};
+use futures_util::future::join5;
 use futures_util::lock::Mutex as AsyncMutex;
 use sql_catalog::Catalog;
+use sql_spill::Scratch;
 use sql_types::{Budget, Error, Oid, Result};
 
-use crate::{Hold, Limits, Priority, Read, Store, Transaction, lock};
+use crate::{Limits, Priority, Read, Store, Transaction, lock};
 use catalogs::Catalogs;
 pub(crate) use catalogs::{Observation, version_changes, version_is, version_value};
 use counters::Block;
 use groups::Group;
 pub(crate) use groups::Slot;
 pub(crate) use loads::LoadRecord;
-pub(crate) use locks::Owner;
+pub(crate) use owners::OpenRecord;
+use owners::Owners;
 pub use records::Records;
 pub use repair::Findings;
 use repair::Gate;
@@ -44,6 +48,8 @@ use sequences::Counter;
 pub(crate) use sequences::{Lot, Source};
 pub(crate) use series::{Run, Series};
 pub(crate) use setval::Setting;
+pub use snapshots::Snapshot;
+use snapshots::Snapshots;
 pub use temporaries::Temporaries;
 pub(crate) use temporaries::{Revision, Stamp};
 
@@ -53,6 +59,7 @@ pub struct Database(Arc<Shared>);
 
 struct Shared {
     store: Arc<dyn Store>,
+    scratch: Scratch,
     gateway: u64,
     /// The number of priorities that were handed out.
     priorities: AtomicU64,
@@ -63,8 +70,8 @@ struct Shared {
     sequences: Mutex<BTreeMap<Oid, Arc<Counter>>>,
     gate: Gate,
     dead_gateways: Mutex<Vec<u64>>,
-    /// The transactions that have the lock of a large commit, or are trying to take it.
-    owners: Mutex<BTreeSet<u64>>,
+    owners: Owners,
+    snapshots: Snapshots,
     /// The groups of materialized views that are in use or have lately been, by their keys.
     groups: Mutex<BTreeMap<Bytes, Group>>,
     /// The keys of the records of its loads.
@@ -76,10 +83,11 @@ struct Shared {
 
 impl Database {
     /// Returns the database in a store. `gateway` is a random number that identifies this run of the program.
-    pub fn new(store: Arc<dyn Store>, gateway: u64) -> Self {
+    pub fn new(store: Arc<dyn Store>, scratch: Scratch, gateway: u64) -> Self {
         Self(Arc::new(Shared {
             catalogs: Catalogs::new(store.clone()),
             store,
+            scratch,
             gateway,
             priorities: AtomicU64::default(),
             ids: AsyncMutex::default(),
@@ -87,7 +95,8 @@ impl Database {
             sequences: Mutex::default(),
             gate: Gate::default(),
             dead_gateways: Mutex::default(),
-            owners: Mutex::default(),
+            owners: Owners::default(),
+            snapshots: Snapshots::default(),
             groups: Mutex::default(),
             loads: Mutex::default(),
             sessions: Mutex::default(),
@@ -104,7 +113,7 @@ impl Database {
     /// Begins a transaction with the cached catalog. Its first read chooses the snapshot.
     #[must_use]
     pub fn begin(&self, budget: &Budget) -> Transaction {
-        Transaction::new(self.clone(), None, budget)
+        Transaction::new(self.clone(), None, budget, None)
     }
 
     /// Returns the newest catalog that the gateway has seen.
@@ -118,16 +127,23 @@ impl Database {
         Ok(Arc::unwrap_or_clone(self.catalogs().present().await?))
     }
 
-    /// Runs the jobs that delete, folds groups, and tidies up after gateways that have died. It never returns.
+    /// Keeps snapshots and staged commits alive, runs the jobs that delete, folds groups, and tidies up after gateways that have died. It never returns.
     pub async fn maintain(&self) {
         let watchers = join5(
             gateways::watch(self),
-            locks::watch(self),
+            old_commits::watch(self),
             barrier::watch(self),
             groups::watch(self),
             loads::watch(self),
         );
-        join3(jobs::run(self.store()), watchers, sequences::watch(self)).await;
+        join5(
+            jobs::run(self.store()),
+            watchers,
+            sequences::watch(self),
+            owners::watch(self),
+            snapshots::watch(self),
+        )
+        .await;
     }
 
     /// Returns the timestamp of the write that has set a key, if that has a value now.
@@ -135,10 +151,10 @@ impl Database {
         Ok(self.store().get(key, None).await?.written)
     }
 
-    /// See [`Store::hold`].
+    /// Returns the scratch space of the gateway.
     #[must_use]
-    pub fn hold(&self, timestamp: u64) -> Hold {
-        self.store().hold(timestamp)
+    pub fn scratch(&self) -> &Scratch {
+        &self.0.scratch
     }
 
     /// See [`Store::sleep`].

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, Object, keys, session_record};
+use sql_spill::Host;
 use sql_types::{Budget, Oid, Reservation, Result};
 
 use super::{Database, Lot, Setting, Source};
@@ -89,9 +90,9 @@ impl Temporaries {
 
     /// Like [`Database::begin`], for a transaction that sees these objects, and may change them.
     #[must_use]
-    pub fn begin(&self, budget: &Budget) -> Transaction {
+    pub fn begin(&self, budget: &Budget, host: Option<Arc<dyn Host>>) -> Transaction {
         let database = lock(&self.0).database.clone();
-        Transaction::new(database, Some(self.clone()), budget)
+        Transaction::new(database, Some(self.clone()), budget, host)
     }
 
     /// Returns whether the session may have any.

@@ -17,6 +17,7 @@ impl Transaction {
 
     /// Mends what an audit of everything finds, and returns that. This is no part of the transaction.
     pub async fn repair(&mut self) -> Result<Findings> {
+        self.check_may_write()?;
         self.database.secure_counters().await?;
         let survey = self.survey(None, true).await?;
         let findings = self.database.findings(&survey).await?;
@@ -28,8 +29,10 @@ impl Transaction {
         let (snapshot, base) = (self.snapshot().await?, &self.this.base);
         let catalog = self.this.ahead.clone().unwrap_or_else(|| Arc::new(base.committed(base.version())));
         // A large commit writes its rows before it publishes their descriptors.
-        let at = catalog.lock().map_or(snapshot, |lock| lock.timestamp);
-        let (_hold, mut survey) = (self.database.hold(at), Survey::new(&self.database, catalog, Some(at)));
+        if catalog.lock().is_some() {
+            return Err(self.wait_for_unlock());
+        }
+        let mut survey = Survey::new(&self.database, catalog, Some(snapshot));
         if all_keys {
             survey.read_keys().await?;
         }

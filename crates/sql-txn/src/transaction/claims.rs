@@ -9,7 +9,7 @@ use futures_util::future::{join_all, try_join_all};
 use sql_catalog::keys;
 use sql_types::Result;
 
-use super::{Mark, Transaction};
+use super::Transaction;
 use crate::{Priority, Span, conflict};
 
 /// The most claims of a transaction, beside that on the version of the catalog. Each is a call of the store.
@@ -20,14 +20,17 @@ pub(super) type Claims = BTreeMap<Bytes, (Bytes, bool)>;
 
 impl Transaction {
     /// Claims keys for `FOR UPDATE`. If one has changed since the snapshot, this fails with a conflict.
-    pub async fn claim(&mut self, mut keys: Vec<Bytes>) -> Result<()> {
+    pub async fn claim(&mut self, wanted: Vec<Bytes>) -> Result<()> {
         let snapshot = self.snapshot().await?;
-        if self.is_blocked() {
-            return Err(conflict());
-        }
         let priority = self.priority_from(snapshot);
-        keys.retain(|key| self.this.writes.get(key, Mark::LATEST).is_none());
-        keys.iter().for_each(|key| self.this.reads.add(Span::key(key.clone())));
+        let mut keys = Vec::with_capacity(wanted.len());
+        for key in wanted {
+            if !self.has_written(&key, None)? && !self.is_new(&key) {
+                self.check_unlocked(&key)?;
+                self.note_read(&key)?;
+                keys.push(key);
+            }
+        }
         let spans = Vec::from_iter(keys.into_iter().filter_map(|key| self.want(Span::key(key), false)));
         let keys = Vec::from_iter(spans.iter().map(|(span, _)| span.start.clone()));
         let Some(now) = self.acquire(priority, spans).await.filter(|now| *now > snapshot) else {

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use sql_catalog::keys;
 use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
+use super::staging::Decision;
 use super::{Attempt, Mark, Transaction};
 use crate::database::{Observation, version_changes};
 use crate::mutant::{Mutant, planted};
-use crate::{Condition, Priority, Span, Write, conflict, too_large};
+use crate::{Check, Condition, Priority, Span, Write, conflict, too_large};
 
 /// How often a commit takes other slots before the transaction starts over.
 const SLOT_TRIES: u32 = 8;
@@ -27,9 +29,8 @@ impl Transaction {
     }
 
     async fn commit_writes(&mut self) -> Result<()> {
-        if self.is_blocked() {
-            return Err(conflict());
-        }
+        self.check_may_commit()?;
+        self.store_large_rows()?;
         self.store_new_sequences()?;
         let revision = self.record_temporaries()?;
         let result = self.commit_changes().await;
@@ -44,30 +45,54 @@ impl Transaction {
             self.read_record().await?;
         }
         self.move_to(&self.database.catalogs().cached())?;
-        while !self.has_lock() {
-            match self.commit_at_once().await {
-                Err(error) if error.state.is_conflict() => self.rebase().await?,
-                Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.may_be_large => break,
+        if self.staging.is_none() {
+            match self.commit_rebasing(None).await {
+                Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.may_stage => {}
                 result => return result,
             }
         }
-        Box::pin(self.commit_large()).await
+        Box::pin(self.commit_staged()).await
     }
 
-    async fn commit_at_once(&mut self) -> Result<()> {
-        let (database, version) = (self.database.clone(), self.this.base.version());
-        self.this.writes.check_fit(if self.changes_schema() {
-            version_changes(version, 0).count()
+    async fn commit_staged(&mut self) -> Result<()> {
+        let decision = self.stage().await?;
+        self.move_to(&self.database.catalogs().cached())?;
+        let result = self.commit_rebasing(Some(&decision)).await;
+        if result.as_ref().is_err_and(|error| error.state.is_conflict()) {
+            self.check_locks().await?;
         } else {
-            0
-        })?;
+            self.release_locks();
+        }
+        result
+    }
+
+    /// Commits in one write, which may be the decision of a staged commit. Unrelated schema changes do not stop it.
+    async fn commit_rebasing(&mut self, decision: Option<&Decision>) -> Result<()> {
+        loop {
+            match self.commit_at_once(decision).await {
+                Err(error) if error.state.is_conflict() => self.rebase().await?,
+                result => return result,
+            }
+        }
+    }
+
+    async fn commit_at_once(&mut self, decision: Option<&Decision>) -> Result<()> {
+        let (database, version) = (self.database.clone(), self.this.base.version());
+        let write = match decision {
+            Some(Decision { condition, change }) => Write {
+                conditions: Vec::from_iter(condition.clone()),
+                changes: vec![change.clone()],
+                ..Write::default()
+            },
+            None => self.whole_write()?,
+        };
         let next = match self.changes_schema() {
             true => Some(database.catalogs().announce(version).await?),
             false => None,
         };
         let guard = self.guard();
         let tests_version = matches!(guard, Condition::Is(..));
-        let timestamp = self.send(guard, next).await?;
+        let timestamp = self.send(write, guard, next).await?;
         match next.and_then(|next| self.committed_catalog(next)) {
             Some(catalog) => {
                 if planted(Mutant::BarrierIsRaisedLate) {
@@ -78,39 +103,49 @@ impl Transaction {
             None => database.catalogs().saw(Observation { version, timestamp }),
         }
         // The write has ended the claims in its ranges.
-        let Attempt { reads, writes, .. } = &self.this;
+        let Attempt { reads, writes, .. } = &mut self.this;
         self.claims.retain(|key, _| {
             !(tests_version && key == keys::VERSION
                 || reads.contains(key)
-                || writes.get(key, Mark::LATEST).is_some())
+                || writes.has_changed(key, None) == Ok(true))
         });
         self.release_claims();
         Ok(())
     }
 
     /// Sends the write, with a `guard` against other schemas, and the `next` version if it changes the schema.
-    async fn send(&mut self, guard: Condition, next: Option<u64>) -> Result<u64> {
+    async fn send(&mut self, mut write: Write, guard: Condition, next: Option<u64>) -> Result<u64> {
         let is_ignored = match guard {
             Condition::BarrierAtMost(_) => planted(Mutant::CommitIgnoresBarrier),
             _ => planted(Mutant::CommitIgnoresVersion),
         };
+        let differences = self.take_differences(&mut write.changes);
+        write.conditions.splice(..0, (!is_ignored).then_some(guard));
+        write
+            .changes
+            .extend(next.into_iter().flat_map(|next| version_changes(self.this.base.version(), next)));
+        (write.priority, write.frees_space) = (self.commit_priority(), self.frees_space());
         let mut tries = 0;
         loop {
-            let additions = self.additions(tries > 0).await?;
-            let mut conditions = Vec::from_iter((!is_ignored).then(|| guard.clone()));
-            conditions.extend(additions.iter().filter_map(|addition| addition.condition()));
-            let changes = (self.changes().chain(additions.iter().map(|addition| addition.change.clone())))
-                .chain(next.into_iter().flat_map(|next| version_changes(self.this.base.version(), next)))
-                .collect();
-            let (conditions, priority) = (self.conditions(conditions)?, self.commit_priority());
-            let write = Write { conditions, changes, priority, frees_space: self.frees_space() };
+            let (additions, mut write) = (self.additions(&differences, tries > 0).await?, write.clone());
+            write.conditions.extend(additions.iter().filter_map(|addition| addition.condition()));
+            write.changes.extend(additions.iter().map(|addition| addition.change.clone()));
             tries += 1;
-            match self.database.store().commit(write).await {
+            match self.database.store().try_commit(write).await {
+                Ok(Ok(timestamp)) => return Ok(timestamp),
+                // The lock may be on one of the slots.
+                Ok(Err(_)) if tries < SLOT_TRIES && !additions.is_empty() => {}
+                // Nothing may have changed afterwards, if the other transaction aborts or has only read.
+                Ok(Err(owner)) if self.staging.is_none() => {
+                    self.release_claims();
+                    self.database.await_owner(&owner, &self.workspace).await?;
+                }
+                Ok(Err(_)) => return Err(conflict()),
                 Err(error)
                     if error.state.is_conflict()
                         && tries < SLOT_TRIES
                         && self.has_lost_slot(&additions).await? => {}
-                result => return result,
+                Err(error) => return Err(error),
             }
         }
     }
@@ -120,45 +155,52 @@ impl Transaction {
         self.this.snapshot.map(|snapshot| self.priority_from(snapshot)).or(self.priority)
     }
 
-    /// Adds the conditions under which the results of this try hold at its commit.
-    fn conditions(&mut self, mut conditions: Vec<Condition>) -> Result<Vec<Condition>> {
-        let limits = self.database.limits();
-        let Attempt { snapshot, reads, writes, expected, differences, .. } = &mut self.this;
-        conditions.extend(expected.iter().filter_map(|(key, exists)| match exists {
-            true => (!planted(Mutant::ParentIsNotTested)).then(|| Condition::Exists(key.clone())),
-            false => (!planted(Mutant::AssumptionIsNotTested)).then(|| Condition::Is(key.clone(), None)),
-        }));
-        if !differences.is_empty() && conditions.len() >= limits.operations {
-            return Err(too_large("It changes too many groups of materialized views.".to_owned()));
-        }
-        let Some(snapshot) = *snapshot else { return Ok(conditions) };
-
-        let spare_bytes = writes.spare_bytes().saturating_sub(expected.keys().map(|key| key.len()).sum());
-        let bytes = |span: Span| span.start.len() + if span.is_key() { 0 } else { span.end.len() };
-        reads.coarsen(limits.operations.saturating_sub(conditions.len()));
-        while reads.spans().len() > 1 && reads.spans().map(bytes).sum::<usize>() > spare_bytes {
-            let count = reads.spans().len();
-            reads.coarsen(count / 2);
-        }
-        conditions.extend(reads.spans().map(|span| Condition::Unchanged(span, snapshot)));
-        Ok(conditions)
+    /// Returns its changes with the conditions under which the results of this try hold, or fails with `54000` if one write
+    /// cannot have them. That leaves room for the guard and the version.
+    fn whole_write(&mut self) -> Result<Write> {
+        let (limits, everything) = (self.database.limits(), Span::prefix(keys::PREFIX));
+        let versions =
+            if self.changes_schema() { version_changes(self.this.base.version(), 0).count() } else { 0 };
+        self.this.writes.check_fit(versions)?;
+        let changes = self.this.writes.all_in(everything.clone())?;
+        let slots =
+            if self.this.grouped.is_empty() { 0 } else { self.take_differences(&mut changes.clone()).len() };
+        let Attempt { snapshot, reads, writes, expected, .. } = &mut self.this;
+        // One condition is for the guard, and one for the reads or else for asking the clock.
+        let (keys, bytes) = expected.volume();
+        let room =
+            limits.operations.checked_sub(2 + slots + keys).zip(writes.spare_bytes().checked_sub(bytes));
+        let Some((spare, spare_bytes)) = room else {
+            return Err(too_large(format!("It may depend on {} keys and groups in all.", limits.operations)));
+        };
+        let since = snapshot.unwrap_or_default();
+        let condition = |(key, check): (Bytes, Check)| match check {
+            Check::Exists => (!planted(Mutant::ParentIsNotTested)).then_some(Condition::Exists(key)),
+            Check::Absent => (!planted(Mutant::AssumptionIsNotTested)).then_some(Condition::Is(key, None)),
+            Check::Unchanged | Check::None => Some(Condition::Unchanged(Span::key(key), since)),
+        };
+        let mut conditions = Vec::from_iter(expected.all_in(everything)?.into_iter().filter_map(condition));
+        let spans = reads.fitted(spare + 1, spare_bytes, self.workspace.budget.reserve());
+        conditions.extend(spans.into_iter().map(|span| Condition::Unchanged(span, since)));
+        Ok(Write { conditions, changes, ..Write::default() })
     }
 
     /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot.
     pub async fn start_over(&mut self) -> Result<()> {
         self.count_conflict();
-        if self.is_blocked() {
+        if self.this.needs_unlock {
             self.release_claims();
+            self.release_locks();
             self.database.await_large_commit().await?;
         } else if let Some(snapshot) = self.this.snapshot
-            && self.owner.is_none()
+            && self.staging.is_none()
             && !(self.this.writes.is_empty() && self.claims.is_empty())
         {
             self.priority_from(snapshot);
-            self.want_what_was_used();
+            self.want_what_was_used()?;
         }
         let (earlier, picked) = (self.this.base.clone(), self.database.catalogs().cached());
-        self.this = Attempt::new(&self.database, self.temporaries.as_ref(), &self.budget, &picked);
+        self.this = Attempt::new(&self.database, self.temporaries.as_ref(), &self.workspace, &picked);
         self.drawn.rewind();
 
         let claims = self.claims.iter();
@@ -181,20 +223,24 @@ impl Transaction {
             base = catalogs.present().await?;
         }
         self.has_met_schema_change |= base.version() != earlier.version() && !earlier.agrees_with(&base);
-        (self.this.snapshot, self.this.base) = (Some(snapshot), self.this.base.moved_to(&base, []));
+        self.this.base = self.this.base.moved_to(&base, []);
+        self.set_snapshot(snapshot);
         Ok(())
     }
 
-    fn want_what_was_used(&mut self) {
+    fn want_what_was_used(&mut self) -> Result<()> {
         // Most conflicts have nothing to do with the schema, and the version lies in a range of its own.
         let version = (self.changes_schema() || self.has_met_schema_change)
             .then(|| (Span::key(keys::VERSION.into()), !self.changes_schema()));
-        let written =
-            Vec::from_iter(self.changes().take(MAX_CLAIMS / 2).map(|(key, _)| (Span::key(key), false)));
+        let (mut written, _) =
+            self.this.writes.page(Span::prefix(keys::PREFIX), false, Mark::LATEST, MAX_CLAIMS / 2)?;
+        self.take_differences(&mut written);
+        let written = written.into_iter().map(|(key, _)| (Span::key(key), false));
         self.this.reads.coarsen(MAX_CLAIMS / 2 - 1);
         let read = self.this.reads.spans().map(|span| (span, true));
         for (span, shared) in Vec::from_iter(version.into_iter().chain(written).chain(read)) {
             self.want(span, shared);
         }
+        Ok(())
     }
 }

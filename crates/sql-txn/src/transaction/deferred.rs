@@ -1,7 +1,10 @@
 //! The checks of foreign keys that wait for the commit, and `SET CONSTRAINTS`. Savepoints undo both.
 
-use bytes::Bytes;
+use std::ops::Range;
+
+use bytes::{Buf, BufMut, Bytes};
 use sql_catalog::{Deferral, ForeignKey};
+use sql_spill::{Item, Position, Tape, Workspace};
 use sql_types::{Oid, Reservation, Result, Value};
 
 use super::{Mark, Transaction};
@@ -21,44 +24,107 @@ pub struct Deferred {
     pub values: Vec<Value>,
 }
 
-impl Deferred {
-    /// Returns roughly how many bytes of memory it takes.
-    #[must_use]
-    pub fn size(&self) -> usize {
-        2 * size_of::<Entry>() + self.child.len() + self.values.iter().map(Value::size).sum::<usize>()
+impl Item for Deferred {
+    fn size(&self) -> usize {
+        self.child.len() + self.values.size()
+    }
+
+    fn pack(&self, out: &mut Vec<u8>) {
+        [self.table, self.constraint, self.is_removed.into()]
+            .into_iter()
+            .for_each(|number| out.put_u32(number));
+        out.put_u64(self.child.len() as u64);
+        out.extend_from_slice(&self.child);
+        self.values.pack(out);
+    }
+
+    fn unpack(mut bytes: Bytes) -> Result<Self> {
+        let (table, constraint, is_removed) = (bytes.get_u32(), bytes.get_u32(), bytes.get_u32() == 1);
+        let length = bytes.get_u64() as usize;
+        Ok(Self {
+            table,
+            constraint,
+            is_removed,
+            child: bytes.split_to(length),
+            values: Item::unpack(bytes)?,
+        })
     }
 }
 
-struct Entry {
-    check: Deferred,
-    added: Mark,
-    taken: Option<Mark>,
+/// A check, with the first mark that sees it.
+#[derive(Clone)]
+struct Entry(Mark, Deferred);
+
+impl Item for Entry {
+    fn size(&self) -> usize {
+        self.1.size()
+    }
+
+    fn pack(&self, out: &mut Vec<u8>) {
+        out.put_u64(self.0.0);
+        self.1.pack(out);
+    }
+
+    fn unpack(mut bytes: Bytes) -> Result<Self> {
+        Ok(Self(Mark(bytes.get_u64()), Deferred::unpack(bytes)?))
+    }
 }
 
 pub(super) struct Deferrals {
-    checks: Vec<Entry>,
+    entries: Tape<Entry>,
+    /// The mark of the last entry.
+    latest: Mark,
+    /// The marks whose entries were rolled back, in ascending order.
+    hidden: Vec<Range<Mark>>,
+    /// When the checks of a constraint, or all, were taken, and how many entries there were then.
+    taken: Vec<(Mark, Option<Oid>, u64)>,
     /// Whether a constraint, or all, were set to be deferred, oldest first.
     modes: Vec<(Mark, Option<Oid>, bool)>,
     memory: Reservation,
 }
 
-const MODE_BYTES: usize = 2 * size_of::<(Mark, Option<Oid>, bool)>();
+/// The memory of an element of `taken` or of `modes`, in bytes.
+const ELEMENT_BYTES: usize = 2 * size_of::<(Mark, Option<Oid>, u64)>();
 
 impl Deferrals {
-    pub fn new(memory: Reservation) -> Self {
-        Self { checks: Vec::new(), modes: Vec::new(), memory }
+    pub fn new(workspace: Workspace) -> Self {
+        let (hidden, taken, modes, memory) = (Vec::new(), Vec::new(), Vec::new(), workspace.budget.reserve());
+        Self { entries: Tape::new(workspace), latest: Mark(0), hidden, taken, modes, memory }
     }
 
-    pub fn roll_back_to(&mut self, mark: Mark) {
-        while let Some(entry) = self.checks.pop_if(|entry| entry.added > mark) {
-            self.memory.shrink(entry.check.size());
+    /// Undoes what has happened after a mark. Nothing more must happen at `now`.
+    pub fn roll_back_to(&mut self, mark: Mark, now: Mark) {
+        if self.latest > mark {
+            while self.hidden.pop_if(|earlier| earlier.start > mark).is_some() {}
+            self.hidden.push(Mark(mark.0 + 1)..Mark(now.0 + 1));
+            self.latest = mark;
         }
-        for entry in &mut self.checks {
-            entry.taken.take_if(|taken| *taken > mark);
+        while self.taken.pop_if(|(made, ..)| *made > mark).is_some()
+            || self.modes.pop_if(|(made, ..)| *made > mark).is_some()
+        {
+            self.memory.shrink(ELEMENT_BYTES);
         }
-        while self.modes.pop_if(|(made, ..)| *made > mark).is_some() {
-            self.memory.shrink(MODE_BYTES);
+    }
+
+    /// Returns the number of the first entry that may still wait, of a constraint or of all.
+    fn first_waiting(&self, constraint: Option<Oid>) -> u64 {
+        let taken = self.taken.iter().rev().find(|(_, taken, _)| taken.is_none() || *taken == constraint);
+        taken.map_or(0, |(.., entries)| *entries)
+    }
+
+    /// Passes the waiting checks of a constraint, or of all, to `visit`.
+    fn visit(&self, constraint: Option<Oid>, mut visit: impl FnMut(Deferred) -> Result<()>) -> Result<()> {
+        let mut position = Position::at(self.first_waiting(constraint));
+        while let Some(Entry(mark, check)) = self.entries.read(&mut position)? {
+            let hidden = self.hidden.get(self.hidden.partition_point(|marks| marks.end <= mark));
+            if constraint.is_none_or(|id| id == check.constraint)
+                && hidden.is_none_or(|marks| !marks.contains(&mark))
+                && position.number() > self.first_waiting(Some(check.constraint))
+            {
+                visit(check)?;
+            }
         }
+        Ok(())
     }
 }
 
@@ -74,32 +140,39 @@ impl Transaction {
 
     /// Sets whether a constraint is deferred, or all that can be.
     pub fn set_deferred(&mut self, constraint: Option<Oid>, deferred: bool) -> Result<()> {
-        self.this.deferrals.memory.grow(MODE_BYTES)?;
+        self.this.deferrals.memory.grow(ELEMENT_BYTES)?;
         self.this.deferrals.modes.push((self.this.now, constraint, deferred));
         Ok(())
     }
 
     /// Keeps a check for later.
     pub fn defer(&mut self, check: Deferred) -> Result<()> {
-        self.this.deferrals.memory.grow(check.size())?;
-        self.this.deferrals.checks.push(Entry { check, added: self.this.now, taken: None });
+        self.this.deferrals.latest = self.this.now;
+        self.this.deferrals.entries.push(Entry(self.this.now, check))
+    }
+
+    /// Returns whether any waiting check passes a test.
+    pub fn any_deferred(&self, test: impl Fn(&Deferred) -> bool) -> Result<bool> {
+        let mut found = false;
+        let visit = |check| {
+            found |= test(&check);
+            Ok(())
+        };
+        self.this.deferrals.visit(None, visit).map(|()| found)
+    }
+
+    /// Passes the waiting checks of a constraint, or of all, to `take`. The caller has to run them.
+    pub fn take_deferred(
+        &mut self,
+        constraint: Option<Oid>,
+        take: impl FnMut(Deferred) -> Result<()>,
+    ) -> Result<()> {
+        let deferrals = &mut self.this.deferrals;
+        if deferrals.first_waiting(constraint) < deferrals.entries.len() {
+            deferrals.visit(constraint, take)?;
+            deferrals.memory.grow(ELEMENT_BYTES)?;
+            deferrals.taken.push((self.this.now, constraint, deferrals.entries.len()));
+        }
         Ok(())
-    }
-
-    /// Returns the checks that are waiting.
-    pub fn deferred(&self) -> impl Iterator<Item = &Deferred> {
-        self.this.deferrals.checks.iter().filter(|entry| entry.taken.is_none()).map(|entry| &entry.check)
-    }
-
-    /// Returns the waiting checks of a constraint, or of all, which the caller has to run.
-    pub fn take_deferred(&mut self, constraint: Option<Oid>) -> Vec<Deferred> {
-        let is_due = |entry: &&mut Entry| {
-            entry.taken.is_none() && constraint.is_none_or(|id| id == entry.check.constraint)
-        };
-        let take = |entry: &mut Entry| {
-            entry.taken = Some(self.this.now);
-            entry.check.clone()
-        };
-        self.this.deferrals.checks.iter_mut().filter(is_due).map(take).collect()
     }
 }

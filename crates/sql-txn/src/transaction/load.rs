@@ -4,21 +4,44 @@
 //! snapshot that has them, and *adopts* that storage for the table. So may each later try. All these writes and the commit
 //! are conditional on the load's record, with whose deletion the rows of an abandoned load are discarded.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use sql_catalog::{Object, Table, keys};
-use sql_types::{Error, Result, SqlState};
+use sql_types::{Error, Oid, Result, SqlState};
 
+use super::large_rows::changes_of_row;
 use super::{Mark, NewSequences, Transaction};
 use crate::database::LoadRecord;
-use crate::large_commit::{Change, Chunks};
 use crate::mutant::{Mutant, planted};
-use crate::{Condition, Span, Store, Write, conflict};
+use crate::{Change, Condition, Owner, Span, Store, Write, conflict};
 
 /// How often a write of unknown outcome is sent.
 const TRIES: u32 = 8;
+/// The most changes in one write. Larger writes would hold up those of other clients.
+const WRITE_CHANGES: usize = 2_000;
+/// How many writes are under way at once.
+const AT_ONCE: usize = 4;
+
+/// The highest key that a load has written to each storage. Input is often sorted, and keys above need no read.
+type Highest = BTreeMap<Oid, Bytes>;
+
+/// A batch of a load.
+pub(super) struct Batch {
+    /// The timestamp at which it reads the rows of earlier batches.
+    pub timestamp: u64,
+    highest: Highest,
+}
+
+impl Batch {
+    /// Returns whether an earlier batch may have written a key.
+    pub fn may_have(&self, key: &[u8]) -> bool {
+        let highest = keys::storage_of(key).and_then(|(_, storage)| self.highest.get(&storage));
+        highest.is_some_and(|highest| key <= highest && !planted(Mutant::LoadMissesEarlierBatches))
+    }
+}
 
 /// Rows in storage that belongs to no table yet. Unless a commit adopts them, they are discarded after this is dropped.
 pub struct Load {
@@ -27,6 +50,7 @@ pub struct Load {
     table: Arc<Table>,
     /// The transaction's own sequences before the first row, and after the last.
     sequences: [NewSequences; 2],
+    highest: Highest,
 }
 
 impl Load {
@@ -34,10 +58,6 @@ impl Load {
     #[must_use]
     pub fn table(&self) -> &Arc<Table> {
         &self.table
-    }
-
-    pub(super) fn covers(&self, key: &[u8]) -> bool {
-        self.table.storages().any(|storage| key.starts_with(&keys::storage_prefix(self.table.id, storage)))
     }
 }
 
@@ -52,7 +72,8 @@ impl Transaction {
             LoadRecord::create(&self.database, table.id, first..first + table.storage_count()).await?;
         let table = Arc::new(loaded(table, first));
         self.put_object(Object::Table(table.clone()))?;
-        Ok(Some(Load { record, table, sequences: [(); 2].map(|()| self.this.new_sequences.clone()) }))
+        let sequences = [(); 2].map(|()| self.this.new_sequences.clone());
+        Ok(Some(Load { record, table, sequences, highest: Highest::new() }))
     }
 
     async fn can_load(&mut self, table: &Table) -> Result<bool> {
@@ -74,11 +95,11 @@ impl Transaction {
         Ok(true)
     }
 
-    /// Begins a batch of a load's rows, and returns the mark for [`Transaction::spill`].
+    /// Begins a batch of a load's rows, and returns the mark for [`Transaction::end_batch`].
     pub async fn begin_batch(&mut self, load: &Load) -> Result<Mark> {
         let read = self.database.store().get(load.record.key.clone(), None).await?;
         read.value.ok_or_else(given_up)?;
-        self.this.loading = Some(read.moment.timestamp);
+        self.this.loading = Some(Batch { timestamp: read.moment.timestamp, highest: load.highest.clone() });
         Ok(self.mark())
     }
 
@@ -89,14 +110,40 @@ impl Transaction {
     }
 
     /// Ends a batch, and moves its writes to the store.
-    pub async fn spill(&mut self, load: &mut Load, mark: Mark) -> Result<()> {
-        let changes = self.this.writes.since(mark);
-        if changes.keys().any(|key| keys::table_of(key) != Some(load.table.id)) {
+    pub async fn end_batch(&mut self, load: &mut Load, mark: Mark) -> Result<()> {
+        if self.has_edits_after(mark) {
             return Err(Error::unsupported("setval in a default or a check of a large COPY"));
         }
-        let (store, chunks) =
-            (self.database.store(), Chunks::new(changes.into_iter(), self.database.limits())?);
-        try_join_all(chunks.rows().iter().map(|chunk| write(store, &load.record.key, chunk))).await?;
+        let (limits, mut changes) = (self.database.limits(), Vec::new());
+        for storage in load.table.storages() {
+            let rows = self.this.writes.all_in(Span::prefix(keys::storage_prefix(load.table.id, storage)))?;
+            if let Some((last, _)) = rows.last() {
+                let highest = load.highest.entry(storage).or_default();
+                *highest = Bytes::copy_from_slice(last.max(highest));
+            }
+            for row in rows {
+                changes.extend(changes_of_row(row, &[], limits)?);
+            }
+        }
+        let (mut count, mut bytes) = (0, 0);
+        let writes = Vec::from_iter(
+            changes
+                .chunk_by(|_, (key, value)| {
+                    (count, bytes) = (count + 1, bytes + key.len() + value.as_ref().map_or(0, Bytes::len));
+                    let fits = count < WRITE_CHANGES.min(limits.operations) && bytes <= limits.value_bytes;
+                    (count, bytes) = if fits { (count, bytes) } else { (0, 0) };
+                    fits
+                })
+                .map(<[Change]>::to_vec),
+        );
+        let (database, workspace, record) = (&self.database, &self.workspace, &load.record.key);
+        let write = |changes: Vec<Change>| async move {
+            while let Some(owner) = write_blindly(database.store(), record, &changes).await? {
+                database.await_owner(&owner, workspace).await?;
+            }
+            Ok(())
+        };
+        stream::iter(writes).map(Ok::<_, Error>).try_for_each_concurrent(AT_ONCE, write).await?;
         load.sequences[1].clone_from(&self.this.new_sequences);
         self.roll_back_to(mark);
         Ok(())
@@ -123,22 +170,27 @@ fn loaded(table: &Table, storage: u32) -> Table {
     Table { builds: Vec::new(), ..table.with_storage(storage) }
 }
 
-/// Writes new keys, which does no harm if it is repeated.
-async fn write(store: &dyn Store, record: &Bytes, changes: &[Change]) -> Result<()> {
+/// Writes new keys while the record of their load exists, which does no harm if it is repeated. Returns the transaction
+/// whose lock is in the way, if one is.
+pub(super) async fn write_blindly(
+    store: &dyn Store,
+    record: &Bytes,
+    changes: &[Change],
+) -> Result<Option<Owner>> {
     for _ in 0..TRIES {
         let conditions = vec![Condition::Exists(record.clone())];
-        match store.commit(Write { conditions, changes: changes.to_vec(), ..Write::default() }).await {
+        match store.try_commit(Write { conditions, changes: changes.to_vec(), ..Write::default() }).await {
             Err(error)
                 if matches!(
                     error.state,
                     SqlState::TRANSACTION_RESOLUTION_UNKNOWN | SqlState::SERIALIZATION_FAILURE
                 ) => {}
-            result => return result.map(drop),
+            result => return result.map(Result::err),
         }
     }
     Err(given_up())
 }
 
 fn given_up() -> Error {
-    conflict().with_detail("The gateway has lost touch with the cluster during COPY.")
+    conflict().with_detail("The gateway has lost touch with the cluster while it filled a table.")
 }

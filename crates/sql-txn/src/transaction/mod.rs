@@ -4,15 +4,19 @@ mod audit;
 mod claims;
 mod commit;
 mod deferred;
+mod expected;
 mod groups;
-mod large;
+mod large_rows;
 mod load;
+mod old_locks;
 mod reading;
 mod reads;
 mod rebase;
 mod schema;
 mod sequences;
+mod snapshot;
 mod space;
+mod staging;
 mod temporary;
 mod writes;
 
@@ -21,20 +25,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::Catalog;
-use sql_types::{Budget, Oid, Reservation, Result};
+use sql_spill::{Host, Sorter, Workspace};
+use sql_types::{Budget, Oid, Result};
 
-use crate::database::Owner;
+use crate::database::LoadRecord;
 use crate::mutant::{Mutant, planted};
-use crate::{Database, Priority, Temporaries};
+use crate::{Database, Priority, Snapshot, Temporaries};
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
+use expected::Expected;
+use load::Batch;
 pub use load::Load;
+pub use reading::View;
 use reads::Reads;
 use schema::Edits;
 pub use sequences::CachedValues;
 use sequences::Drawn;
 pub use space::Growth;
+use staging::Staging;
 use temporary::Temporary;
 use writes::Writes;
 
@@ -54,16 +63,17 @@ pub struct Transaction {
     database: Database,
     /// Those of its session, if it has one.
     temporaries: Option<Temporaries>,
-    budget: Budget,
+    workspace: Workspace,
     /// It is set with the first snapshot, and stays the same for all tries.
     priority: Option<Priority>,
     claims: Claims,
     drawn: Drawn,
-    may_be_large: bool,
+    may_stage: bool,
     /// Whether a schema change has met the footprint of one of its tries.
     has_met_schema_change: bool,
-    /// It is there from when a try asks for the lock of a large commit.
-    owner: Option<Owner>,
+    staging: Option<Staging>,
+    /// If it has imported its snapshot, the catalog at that moment.
+    present_catalog: Option<Arc<Catalog>>,
     this: Attempt,
 }
 
@@ -74,6 +84,8 @@ type NewSequences = BTreeMap<(Oid, Oid), i64>;
 struct Attempt {
     /// It is only set once its catalog is known to be `base` or `ahead`.
     snapshot: Option<u64>,
+    /// Keeps that readable.
+    held: Option<Snapshot>,
     /// The catalog with the session's temporary objects, but without the transaction's own changes.
     base: Catalog,
     /// The catalog of the snapshot, while that is later than `base`.
@@ -89,21 +101,25 @@ struct Attempt {
     reads: Reads,
     writes: Writes,
     growth: Growth,
-    /// Whether these keys have to exist at the commit, or be absent. Their values do not matter.
-    expected: BTreeMap<Bytes, bool>,
-    expected_memory: Reservation,
+    expected: Expected,
     may_assume: bool,
     /// Whether some of `expected` were not read.
     has_assumed: bool,
     new_sequences: NewSequences,
-    /// The keys among `writes` that hold its differences to groups.
-    differences: BTreeSet<Bytes>,
-    /// While it fills the storage of a load, the timestamp at which it reads that.
-    loading: Option<u64>,
+    /// The first of the ids that it has drawn at once, and their number.
+    new_ids: BTreeMap<Oid, u32>,
+    /// The records of the new storages that its commit has filled, by their ids.
+    filled: BTreeMap<Oid, LoadRecord>,
+    /// The storages of the views in which `writes` has its differences to groups.
+    grouped: BTreeSet<Oid>,
+    /// The keys of the large rows that it has read or written.
+    large_rows: Option<Sorter>,
+    /// It is there while the attempt fills the storage of a load.
+    loading: Option<Batch>,
     /// The loads that it has adopted, which live as long as it does.
     loads: Vec<Arc<Load>>,
     deferrals: Deferrals,
-    /// Whether it has read a locked table, or wants the lock itself.
+    /// Whether it has to wait for a large commit of version 0.2.0.
     needs_unlock: bool,
 }
 
@@ -111,9 +127,10 @@ impl Attempt {
     fn new(
         database: &Database,
         temporaries: Option<&Temporaries>,
-        budget: &Budget,
+        workspace: &Workspace,
         picked: &Catalog,
     ) -> Self {
+        let budget = &workspace.budget;
         let (limits, stamp) = (database.limits(), temporaries.map(Temporaries::stamp));
         let mut base = picked.clone().tracked(budget);
         if let Some(part) = stamp.as_ref().and_then(|stamp| stamp.catalog.as_ref()) {
@@ -121,6 +138,7 @@ impl Attempt {
         }
         Self {
             snapshot: None,
+            held: None,
             base,
             ahead: None,
             edits: None,
@@ -129,36 +147,45 @@ impl Attempt {
             relies_on_barrier: false,
             now: Mark(0),
             reads: Reads::new(limits.operations.saturating_mul(2), budget.reserve()),
-            writes: Writes::new(limits, budget.reserve()),
+            writes: Writes::new(limits, workspace.clone()),
             growth: Growth::default(),
-            expected: BTreeMap::new(),
-            expected_memory: budget.reserve(),
+            expected: Expected::new(workspace.clone()),
             may_assume: false,
             has_assumed: false,
             new_sequences: BTreeMap::new(),
-            differences: BTreeSet::new(),
+            new_ids: BTreeMap::new(),
+            filled: BTreeMap::new(),
+            grouped: BTreeSet::new(),
+            large_rows: None,
             loading: None,
             loads: Vec::new(),
-            deferrals: Deferrals::new(budget.reserve()),
+            deferrals: Deferrals::new(workspace.clone()),
             needs_unlock: false,
         }
     }
 }
 
 impl Transaction {
-    pub(crate) fn new(database: Database, temporaries: Option<Temporaries>, budget: &Budget) -> Self {
-        let this = Attempt::new(&database, temporaries.as_ref(), budget, &database.catalogs().cached());
+    pub(crate) fn new(
+        database: Database,
+        temporaries: Option<Temporaries>,
+        budget: &Budget,
+        host: Option<Arc<dyn Host>>,
+    ) -> Self {
+        let workspace = Workspace { budget: budget.clone(), scratch: database.scratch().clone(), host };
+        let this = Attempt::new(&database, temporaries.as_ref(), &workspace, &database.catalogs().cached());
         let drawn = Drawn::new(budget.reserve());
         Self {
             database,
             temporaries,
-            budget: budget.clone(),
+            workspace,
             priority: None,
             claims: Claims::new(),
             drawn,
-            may_be_large: false,
+            may_stage: true,
             has_met_schema_change: false,
-            owner: None,
+            staging: None,
+            present_catalog: None,
             this,
         }
     }
@@ -166,7 +193,12 @@ impl Transaction {
     /// Begins another transaction of the same session, to take the place of this one.
     #[must_use]
     pub fn successor(&self) -> Self {
-        Self::new(self.database.clone(), self.temporaries.clone(), &self.budget)
+        Self::new(
+            self.database.clone(),
+            self.temporaries.clone(),
+            &self.workspace.budget,
+            self.workspace.host.clone(),
+        )
     }
 
     /// Returns the present point. A statement reads from the mark at its start, and a savepoint is a mark.
@@ -178,11 +210,12 @@ impl Transaction {
 
     /// Undoes the writes, schema changes and deferred checks after a mark. The reads still count.
     pub fn roll_back_to(&mut self, mark: Mark) {
-        self.this.writes.roll_back_to(mark);
+        // What has spilled is only hidden by its mark, so later writes need another one.
+        let now = self.mark();
+        self.this.writes.roll_back_to(mark, now);
         self.this.growth.roll_back_to(mark);
         self.undo_edits(mark);
-        self.this.deferrals.roll_back_to(mark);
-        self.this.differences.retain(|key| self.this.writes.changed_at(key).is_some());
+        self.this.deferrals.roll_back_to(mark, now);
         self.this.loading = None;
         if planted(Mutant::RollbackForgetsReads) {
             self.this.reads.clear();
@@ -201,15 +234,21 @@ impl Transaction {
     }
 
     fn set(&mut self, key: Bytes, change: Option<Bytes>) -> Result<()> {
+        self.check_may_write()?;
         self.note_use(&key);
+        change.iter().try_for_each(|value| self.admit_value(&key, value))?;
         self.this.writes.set(key, change, self.this.now)?;
-        if self.may_be_large { Ok(()) } else { self.this.writes.check_fit(0) }
+        if self.may_stage { Ok(()) } else { self.this.writes.check_fit(0) }
     }
 
-    /// Returns the first mark that sees the transaction's latest write of a key, if it has written that.
-    #[must_use]
-    pub fn written_at(&self, key: &[u8]) -> Option<Mark> {
-        self.this.writes.changed_at(key)
+    /// Sets whether it may commit in many writes, as it may at first. Otherwise it fails with `54000` once it outgrows one.
+    pub fn allow_staging(&mut self, is_allowed: bool) {
+        self.may_stage = is_allowed;
+    }
+
+    /// Returns whether it has written a key after a mark, or at all.
+    pub fn has_written(&mut self, key: &[u8], after: Option<Mark>) -> Result<bool> {
+        self.this.writes.has_changed(key, after)
     }
 
     /// Returns its database.
@@ -218,10 +257,10 @@ impl Transaction {
         &self.database
     }
 
-    /// Returns the memory of its session.
+    /// Returns the memory of its session, with the scratch space.
     #[must_use]
-    pub fn budget(&self) -> &Budget {
-        &self.budget
+    pub fn workspace(&self) -> &Workspace {
+        &self.workspace
     }
 
     /// Returns the priority, which a snapshot sets if it is the first.

@@ -1,38 +1,66 @@
 //! Reads, which see the snapshot with the transaction's own writes on top.
 
 use std::collections::BTreeMap;
-use std::convert::identity;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
+use sql_catalog::ColumnId;
 use sql_types::Result;
 
-use super::{Mark, Transaction};
+use super::large_rows::is_stub;
+use super::{Attempt, Mark, Transaction};
 use crate::mutant::{Mutant, planted};
 use crate::span::after;
-use crate::{Hold, Page, Span, conflict};
+use crate::{Check, Page, Span, conflict};
 
 /// The most gets of one transaction that are under way at once.
 pub(super) const AT_ONCE: usize = 256;
-/// How many of its own changes a scan looks through for deletions, which hide keys of the page.
+/// How many of its own changes a scan looks at beyond its limit, because deletions hide keys of the page.
 const LOOK_AHEAD: usize = 1000;
-/// The memory that an expected key takes beyond its bytes.
-const OVERHEAD: usize = 96;
+/// How many keys that a transaction has only read are locked one by one, for each key that it changes.
+const EXPECTED_PER_CHANGE: usize = 4;
+/// A page ends once the large rows in it have this many bytes.
+const LARGE_ROW_BYTES: usize = 1 << 20;
+
+/// What a read sees.
+#[derive(Clone, Copy)]
+pub struct View<'a> {
+    /// It sees the writes before this point.
+    pub mark: Mark,
+    /// If present, only these columns are needed. The others may be NULL, which spares reading large values.
+    pub columns: Option<&'a [ColumnId]>,
+}
+
+impl From<Mark> for View<'_> {
+    fn from(mark: Mark) -> Self {
+        Self { mark, columns: None }
+    }
+}
 
 impl Transaction {
     /// Returns the value of a key.
     pub async fn get(&mut self, key: Bytes, from: Mark) -> Result<Option<Bytes>> {
-        if let Some(known) = self.known(&key, from) {
+        self.get_in(key, from.into()).await
+    }
+
+    /// Like [`Transaction::get`], perhaps for only some columns.
+    pub async fn get_in(&mut self, key: Bytes, view: View<'_>) -> Result<Option<Bytes>> {
+        if let Some(known) = self.known(&key, view.mark)? {
             return Ok(known);
         }
         let value = self.get_stored(key.clone()).await?;
-        self.this.reads.add(Span::key(key));
-        Ok(value)
+        self.note_read(&key)?;
+        match value {
+            Some(stub) if is_stub(&key, &stub) => {
+                Box::pin(self.whole_row(&key, stub, view.columns, self.timestamp())).await.map(Some)
+            }
+            value => Ok(value),
+        }
     }
 
     /// Reads several keys concurrently, and returns their values in the same order.
     pub async fn get_many(&mut self, keys: Vec<Bytes>, from: Mark) -> Result<Vec<Option<Bytes>>> {
-        self.get_first(&keys, from, usize::MAX).await
+        self.get_first(&keys, from.into(), usize::MAX).await
     }
 
     /// Like [`Transaction::get_many`], but it stops once about `max_bytes` have arrived. It returns the values of the
@@ -40,11 +68,22 @@ impl Transaction {
     pub async fn get_first(
         &mut self,
         keys: &[Bytes],
-        from: Mark,
+        view: View<'_>,
         max_bytes: usize,
     ) -> Result<Vec<Option<Bytes>>> {
-        let unknown = Vec::from_iter(keys.iter().filter(|key| self.known(key, from).is_none()).cloned());
-        let (mut stored, mut bytes, mut memory) = (vec![None; unknown.len()], 0, self.budget.reserve());
+        let (mut values, mut unknown, mut bytes) = (Vec::with_capacity(keys.len()), Vec::new(), 0);
+        let mut memory = self.workspace.budget.reserve();
+        for key in keys {
+            let known = self.known(key, view.mark)?;
+            unknown.extend(known.is_none().then(|| key.clone()));
+            bytes += known.iter().flatten().map(Bytes::len).sum::<usize>();
+            values.push(known);
+            if bytes >= max_bytes {
+                break;
+            }
+        }
+        memory.grow(bytes)?;
+        let mut stored = vec![None; unknown.len()];
         self.read_each(unknown, |position, value| {
             if bytes < max_bytes || position == 0 {
                 let size = value.as_ref().map_or(0, Bytes::len);
@@ -55,12 +94,25 @@ impl Transaction {
             Ok(bytes < max_bytes || stored[0].is_none())
         })
         .await?;
-        let mut stored = stored.into_iter().map_while(identity);
-        let value = |key: &Bytes| {
-            self.known(key, from)
-                .or_else(|| stored.next().inspect(|_| self.this.reads.add(Span::key(key.clone()))))
-        };
-        Ok(keys.iter().map_while(value).collect())
+        let (mut stored, mut found) = (stored.into_iter(), Vec::with_capacity(values.len()));
+        for (key, known) in keys.iter().zip(values) {
+            let is_stored = known.is_none();
+            let Some(mut value) = known.or_else(|| stored.next().flatten()) else { break };
+            if is_stored && let Some(stub) = value.take_if(|value| is_stub(key, value)) {
+                if bytes >= max_bytes && !found.is_empty() {
+                    break;
+                }
+                let row =
+                    value.insert(Box::pin(self.whole_row(key, stub, view.columns, self.timestamp())).await?);
+                memory.grow(row.len())?;
+                bytes += row.len();
+            }
+            if is_stored {
+                self.note_read(key)?;
+            }
+            found.push(value);
+        }
+        Ok(found)
     }
 
     /// Returns whether each key exists, after all writes so far. It is for keys that must: a later change of their
@@ -82,16 +134,14 @@ impl Transaction {
     }
 
     async fn expect(&mut self, keys: Vec<Bytes>, exists: bool) -> Result<Vec<bool>> {
-        let mut unknown = Vec::new();
+        let (mut known, mut unknown) = (Vec::with_capacity(keys.len()), Vec::new());
         for key in &keys {
-            if self.exists(key).is_some() {
-                continue;
+            let mut answer = self.exists(key)?;
+            if answer.is_none() && self.this.may_assume && self.note_expected(key, exists)? {
+                (self.this.has_assumed, answer) = (true, Some(exists));
             }
-            if self.this.may_assume && self.note_expected(key, exists) {
-                self.this.has_assumed = true;
-            } else {
-                unknown.push(key.clone());
-            }
+            unknown.extend(answer.is_none().then(|| key.clone()));
+            known.push(answer);
         }
         unknown.sort_unstable();
         unknown.dedup();
@@ -102,51 +152,88 @@ impl Transaction {
         })
         .await?;
         for (key, &is_found) in &found {
-            if !(exists && is_found && self.note_expected(key, true)) {
-                self.this.reads.add(Span::key(key.clone()));
+            if !(exists && is_found && self.note_expected(key, true)?) {
+                self.note_read(key)?;
             }
         }
         Ok(keys
             .iter()
-            .map(|key| self.exists(key).or_else(|| found.get(key).copied()) == Some(true))
+            .zip(known)
+            .map(|(key, known)| known.or_else(|| found.get(key).copied()) == Some(true))
             .collect())
     }
 
     /// Returns whether a key exists, if that is known or expected.
-    fn exists(&self, key: &Bytes) -> Option<bool> {
-        let known = self.known(key, Mark::LATEST).map(|value| value.is_some());
-        known.or_else(|| self.this.expected.get(key).copied())
+    fn exists(&mut self, key: &Bytes) -> Result<Option<bool>> {
+        if let Some(value) = self.known(key, Mark::LATEST)? {
+            return Ok(Some(value.is_some()));
+        }
+        Ok(self
+            .this
+            .expected
+            .get(key)?
+            .filter(|check| *check != Check::Unchanged)
+            .map(|check| check == Check::Exists))
     }
 
-    /// Makes the commit test whether a key exists. Returns false if the condition does not fit: unlike reads, conditions
-    /// cannot be merged.
-    fn note_expected(&mut self, key: &Bytes, exists: bool) -> bool {
-        let fits = self.this.expected.len() < self.database.limits().operations / 2
-            && self.this.expected_memory.grow(key.len() + OVERHEAD).is_ok();
-        if fits {
-            self.this.expected.insert(key.clone(), exists);
+    /// Makes the commit test whether a key exists. Returns false if it has to count as read instead: unlike reads, these
+    /// conditions cannot be merged to fit into one write.
+    fn note_expected(&mut self, key: &[u8], exists: bool) -> Result<bool> {
+        let fits = self.may_stage || self.this.expected.volume().0 < self.database.limits().operations / 2;
+        if !fits || self.is_loading() || self.this.expected.get(key)?.is_some() {
+            return Ok(false);
         }
-        fits
+        self.this.expected.insert(key, if exists { Check::Exists } else { Check::Absent }).map(|()| true)
+    }
+
+    /// Makes the commit test that a key has not changed since the snapshot.
+    pub(super) fn note_read(&mut self, key: &Bytes) -> Result<()> {
+        // Nobody else can write the storage of a load.
+        if self.is_loading() {
+            return Ok(());
+        }
+        // Once it will have to stage, merged reads would lock the rows between its own. But no savepoint frees expected
+        // keys, so a transaction that mostly reads must not fill the scratch space with them.
+        let Attempt { reads, writes, expected, .. } = &self.this;
+        let most = EXPECTED_PER_CHANGE * (writes.count() + self.database.limits().operations);
+        if self.may_stage && reads.is_crowded() && !writes.is_empty() && expected.volume().0 < most {
+            match self.this.expected.get(key)? {
+                None => return self.this.expected.insert(key, Check::Unchanged),
+                Some(Check::Unchanged) => return Ok(()),
+                Some(_) => {}
+            }
+        }
+        self.this.reads.add(Span::key(key.clone()));
+        Ok(())
     }
 
     /// Reads about `limit` keys from the start of a span, or from its end. Only the part that was read can conflict.
     pub async fn scan(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
+        self.scan_in(span, reverse, limit, from.into()).await
+    }
+
+    /// Like [`Transaction::scan`], perhaps for only some columns.
+    pub async fn scan_in(&mut self, span: Span, reverse: bool, limit: usize, view: View<'_>) -> Result<Page> {
         let (span, limit) = (span.fit(self.database.limits().key_bytes), limit.max(1));
         if span.start >= span.end {
             return Ok(Page { rows: Vec::new(), rest: None });
         }
-        let own = in_order(self.this.writes.within(&span, from), reverse);
-        let hidden = own.take(LOOK_AHEAD).filter(|(_, change)| change.is_none()).count();
-        let Page { mut rows, mut rest } =
-            self.scan_stored(span.clone(), reverse, limit.saturating_add(hidden)).await?;
-
-        let covered = span.before(rest.as_ref(), reverse);
-        if self.this.writes.within(&covered, from).next().is_some() {
-            rows.retain(|(key, _)| self.this.writes.get(key, from).is_none());
-            let own = in_order(self.this.writes.within(&covered, from), reverse);
-            let own = own.filter_map(|(key, change)| Some((key.clone(), change.clone()?)));
-            rows.extend(own.take(limit.saturating_add(1)));
-            rows.sort_by(|(a, _), (b, _)| if reverse { b.cmp(a) } else { a.cmp(b) });
+        let (mut own, beyond) =
+            self.this.writes.page(span.clone(), reverse, view.mark, limit.saturating_add(LOOK_AHEAD))?;
+        let (within, is_new) = (span.before(beyond.as_ref(), reverse), self.is_new_span(&span));
+        let hidden = own.iter().filter(|(_, change)| change.is_none()).count();
+        let Page { mut rows, rest } = match is_new {
+            true => Page { rows: Vec::new(), rest: None },
+            false => self.scan_stored(within, reverse, limit.saturating_add(hidden)).await?,
+        };
+        let mut rest = rest.map(|rest| span.resume_from(rest, reverse)).or(beyond);
+        if !own.is_empty() {
+            let covered = span.before(rest.as_ref(), reverse);
+            let order = |a: &Bytes, b: &Bytes| if reverse { b.cmp(a) } else { a.cmp(b) };
+            own.retain(|(key, _)| (&covered.start..&covered.end).contains(&key));
+            rows.retain(|(key, _)| own.binary_search_by(|(changed, _)| order(changed, key)).is_err());
+            rows.extend(own.into_iter().filter_map(|(key, change)| Some((key, change?))));
+            rows.sort_by(|(a, _), (b, _)| order(a, b));
         }
         if rows.len() > limit {
             rows.truncate(limit);
@@ -155,29 +242,50 @@ impl Transaction {
                 false => Span { start: after(last), end: span.end.clone() },
             });
         }
+        let page =
+            self.with_whole_rows(Page { rows, rest }, &span, reverse, view.columns, self.timestamp()).await?;
         if planted(Mutant::ScanIgnoresGaps) {
-            rows.iter().for_each(|(key, _)| self.this.reads.add(Span::key(key.clone())));
-        } else {
-            self.this.reads.add(span.before(rest.as_ref(), reverse));
+            page.rows.iter().for_each(|(key, _)| self.this.reads.add(Span::key(key.clone())));
+        } else if !is_new {
+            self.this.reads.add(span.before(page.rest.as_ref(), reverse));
         }
-        Ok(Page { rows, rest })
+        Ok(page)
     }
 
     /// Like [`Transaction::scan`], but it does not see the transaction's writes, and the commit does not test what it
     /// has read. It reads `at` another timestamp than the snapshot if one is given.
     pub async fn peek(&mut self, span: Span, reverse: bool, limit: usize, at: Option<u64>) -> Result<Page> {
         let span = span.fit(self.database.limits().key_bytes);
-        match at {
-            _ if span.start >= span.end => Ok(Page { rows: Vec::new(), rest: None }),
-            Some(_) => Ok(self.database.store().scan(span, reverse, limit, at).await?.0),
-            None => self.scan_stored(span, reverse, limit).await,
-        }
+        let page = match at {
+            _ if span.start >= span.end => Page { rows: Vec::new(), rest: None },
+            Some(_) => self.database.store().scan(span.clone(), reverse, limit, at).await?.0,
+            None => self.scan_stored(span.clone(), reverse, limit).await?,
+        };
+        self.with_whole_rows(page, &span, reverse, None, at.or(self.timestamp())).await
     }
 
-    /// Keeps the snapshot from getting too old until the result is dropped.
-    pub async fn hold(&mut self) -> Result<Hold> {
-        let snapshot = self.snapshot().await?;
-        Ok(self.database.hold(snapshot))
+    /// Replaces the stubs in a page of a span by their rows, and cuts the page short if these are many.
+    async fn with_whole_rows(
+        &mut self,
+        mut page: Page,
+        span: &Span,
+        reverse: bool,
+        columns: Option<&[ColumnId]>,
+        at: Option<u64>,
+    ) -> Result<Page> {
+        let mut bytes = 0;
+        for (position, (key, value)) in
+            page.rows.iter_mut().enumerate().filter(|(_, (key, value))| is_stub(key, value))
+        {
+            if bytes >= LARGE_ROW_BYTES {
+                page.rest = Some(span.clone().resume_at(key, reverse));
+                page.rows.truncate(position);
+                break;
+            }
+            *value = Box::pin(self.whole_row(key, value.clone(), columns, at)).await?;
+            bytes += value.len();
+        }
+        Ok(page)
     }
 
     /// Fails with a conflict unless the results so far, including errors, may be sent to the client. It usually costs
@@ -210,29 +318,38 @@ impl Transaction {
         {
             self.fall_behind(later)?;
         }
-        self.this.snapshot = Some(snapshot);
+        self.set_snapshot(snapshot);
         Ok(())
     }
 
     /// Returns the value of a key if the store need not be asked.
-    fn known(&self, key: &[u8], from: Mark) -> Option<Option<Bytes>> {
-        if key.len() > self.database.limits().key_bytes {
-            return Some(None);
-        }
-        self.this.writes.get(key, from).cloned()
+    fn known(&mut self, key: &[u8], from: Mark) -> Result<Option<Option<Bytes>>> {
+        let is_absent = key.len() > self.database.limits().key_bytes
+            || self.is_new(key)
+            || self.this.loading.as_ref().is_some_and(|batch| !batch.may_have(key));
+        Ok(self.this.writes.get(key, from)?.or(is_absent.then_some(None)))
     }
 
-    /// Returns the timestamp at which to read a key. A read of a locked table cannot choose the snapshot.
-    async fn prepare_read(&mut self, key: &[u8]) -> Result<Option<u64>> {
-        if self.this.base.lock().is_some() {
-            Box::pin(self.snapshot()).await?;
-        }
+    /// Returns whether all keys of a span belong to a [new](Transaction::is_new) storage.
+    fn is_new_span(&self, span: &Span) -> bool {
+        let prefix = sql_catalog::keys::storage_prefix_of(&span.start).filter(|_| self.is_new(&span.start));
+        prefix.is_some_and(|prefix| span.end <= keys::prefix_end(prefix))
+    }
+
+    /// Returns the timestamp at which it reads, unless the next read is to choose the snapshot.
+    fn timestamp(&self) -> Option<u64> {
+        self.this.loading.as_ref().map(|batch| batch.timestamp).or(self.this.snapshot)
+    }
+
+    /// Notes that it is about to read a key from the store, and returns the [timestamp](Transaction::timestamp).
+    fn prepare_read(&mut self, key: &[u8]) -> Result<Option<u64>> {
+        self.check_unlocked(key)?;
         self.note_use(key);
-        Ok(self.timestamp_for(key))
+        Ok(self.timestamp())
     }
 
     async fn get_stored(&mut self, key: Bytes) -> Result<Option<Bytes>> {
-        let at = self.prepare_read(&key).await?;
+        let at = self.prepare_read(&key)?;
         self.get_at(key, at).await
     }
 
@@ -259,7 +376,7 @@ impl Transaction {
         keys: Vec<Bytes>,
         mut take: impl FnMut(usize, Option<Bytes>) -> Result<bool>,
     ) -> Result<()> {
-        keys.iter().for_each(|key| self.note_use(key));
+        keys.iter().try_for_each(|key| self.prepare_read(key).map(drop))?;
         let mut keys = keys.into_iter().enumerate();
         if (self.this.snapshot.is_none() || keys.len() == 1)
             && let Some((position, first)) = keys.next()
@@ -267,10 +384,9 @@ impl Transaction {
         {
             return Ok(());
         }
-        let keys = Vec::from_iter(keys.map(|(position, key)| (position, self.timestamp_for(&key), key)));
-        let store = self.database.store();
-        let reads = stream::iter(keys)
-            .map(|(position, at, key)| store.get(key, at).map_ok(move |read| (position, read)));
+        let (store, at) = (self.database.store(), self.timestamp());
+        let reads =
+            stream::iter(keys).map(|(position, key)| store.get(key, at).map_ok(move |read| (position, read)));
         // In order, the responses that wait for an earlier one would take memory that nobody counts.
         let mut reads = reads.buffer_unordered(AT_ONCE).boxed();
         while let Some((position, read)) = reads.try_next().await?
@@ -280,7 +396,7 @@ impl Transaction {
     }
 
     async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
-        let at = self.prepare_read(&span.start).await?;
+        let at = self.prepare_read(&span.start)?;
         let scan = self.database.store().scan(span, reverse, limit, at);
         if at.is_some() {
             return Ok(scan.await?.0);
@@ -293,8 +409,4 @@ impl Transaction {
         self.adopt(moment.timestamp).await?;
         Ok(page)
     }
-}
-
-fn in_order<T>(mut items: impl DoubleEndedIterator<Item = T>, reverse: bool) -> impl Iterator<Item = T> {
-    std::iter::from_fn(move || if reverse { items.next_back() } else { items.next() })
 }

@@ -33,6 +33,28 @@ impl Reads {
         self.spans.iter().map(|(start, end)| Span { start: start.clone(), end: end.clone() })
     }
 
+    /// Returns whether more single keys would soon have to be merged.
+    pub fn is_crowded(&self) -> bool {
+        self.spans.len() >= self.capacity / 2
+    }
+
+    /// Returns at most `count` spans that cover its own, with bounds of at most `bytes` in all if one span allows that.
+    /// Its own stay as they are, in case a staged commit has to lock them.
+    pub fn fitted(&self, count: usize, bytes: usize, memory: Reservation) -> Vec<Span> {
+        let size = |span: Span| span.start.len() + if span.is_key() { 0 } else { span.end.len() };
+        let is_too_long =
+            |reads: &Self| reads.spans.len() > 1 && reads.spans().map(size).sum::<usize>() > bytes;
+        if self.spans.len() <= count && !is_too_long(self) {
+            return self.spans().collect();
+        }
+        let mut copy = Self { spans: self.spans.clone(), capacity: self.capacity, memory };
+        copy.coarsen(count);
+        while is_too_long(&copy) {
+            copy.coarsen(copy.spans.len() / 2);
+        }
+        copy.spans().collect()
+    }
+
     pub fn contains(&self, key: &Bytes) -> bool {
         self.spans.range::<Bytes, _>(..=key).next_back().is_some_and(|(_, end)| key < end)
     }

@@ -68,8 +68,12 @@ impl Transaction {
 
     /// Returns the stored catalog as its commit leaves it, unless it has no schema changes.
     pub(super) fn committed_catalog(&self, version: u64) -> Option<Catalog> {
-        let mut catalog = self.this.edits.as_ref()?.catalog.committed(version);
-        if self.written_at(&keys::descriptor(SUPERUSER)).is_some() {
+        let Edits { catalog, undo, .. } = self.this.edits.as_ref()?;
+        let mut catalog = catalog.committed(version);
+        if undo
+            .iter()
+            .any(|undo| matches!(undo.before, Some(Object::Role(_))) && catalog.object(undo.id).is_none())
+        {
             catalog.note_dropped_role();
         }
         Some(catalog)
@@ -122,9 +126,14 @@ impl Transaction {
     }
 
     fn edit(&mut self, id: Oid, object: Option<Object>, is_temporary: bool, bytes: usize) -> Result<()> {
+        self.check_may_write()?;
         let base = &self.this.base;
-        let new =
-            || Edits { catalog: base.clone(), undo: Vec::new(), stored: 0, memory: self.budget.reserve() };
+        let new = || Edits {
+            catalog: base.clone(),
+            undo: Vec::new(),
+            stored: 0,
+            memory: self.workspace.budget.reserve(),
+        };
         let edits = self.this.edits.get_or_insert_with(new);
         let copies_paths = !is_temporary && edits.stored * OBJECTS_PER_PATH < base.size();
         let bytes = bytes + 2 * size_of::<Undo>() + if copies_paths { PATH_BYTES } else { 0 };
@@ -140,6 +149,11 @@ impl Transaction {
         edits.stored += usize::from(!is_temporary);
         edits.catalog.set(id, object, is_temporary);
         Ok(())
+    }
+
+    /// Returns whether it has schema changes that a mark does not see.
+    pub(super) fn has_edits_after(&self, mark: Mark) -> bool {
+        self.this.edits.as_ref().and_then(|edits| edits.undo.last()).is_some_and(|undo| undo.made > mark)
     }
 
     /// Undoes the schema changes that a mark does not see.

@@ -19,6 +19,8 @@ use crate::{Database, Temporaries, lock};
 
 /// The memory that remembering a value takes, in bytes. Vectors grow by doubling.
 const VALUE_BYTES: usize = 16;
+/// The most values of one sequence that are remembered. A replay draws new values after these.
+const KEPT_VALUES: usize = 100_000;
 /// A statement that runs out of values takes this many times as many as it has used.
 const GROWTH: i64 = 3;
 /// The most values that a statement takes at once, unless `CACHE` is higher.
@@ -97,6 +99,11 @@ impl Drawn {
         self.values.values_mut().for_each(|tape| tape.used = 0);
     }
 
+    /// Makes the next attempt draw new ids, because this one has left keys under its own.
+    pub fn forget_ids(&mut self) {
+        self.ids = Tape::default();
+    }
+
     fn stock(&mut self, source: Source) -> &mut Stock {
         let new = || Stock { source, unused: Lot::default(), used: 0 };
         let stock = self.stocks.entry(source.storage).or_insert_with(new);
@@ -110,13 +117,29 @@ impl Drawn {
 impl Transaction {
     /// Returns the first of `count` consecutive ids that no committed object has ever had.
     pub async fn new_ids(&mut self, count: u32) -> Result<Oid> {
-        if let Some((first, _)) = self.drawn.ids.replay().filter(|(_, drawn)| *drawn >= count) {
-            return Ok(first);
-        }
-        self.drawn.memory.grow(VALUE_BYTES)?;
-        let first = self.database.new_ids(count).await?;
-        self.drawn.ids.record((first, count));
+        let first = match self.drawn.ids.replay().filter(|(_, drawn)| *drawn >= count) {
+            Some((first, _)) => first,
+            None => {
+                self.drawn.memory.grow(2 * VALUE_BYTES)?;
+                let first = self.database.new_ids(count).await?;
+                self.drawn.ids.record((first, count));
+                first
+            }
+        };
+        self.this.new_ids.insert(first, count);
         Ok(first)
+    }
+
+    /// Returns whether a key belongs to a storage that this attempt has created. The store has no keys there, and nobody
+    /// else can write any.
+    pub(super) fn is_new(&self, key: &[u8]) -> bool {
+        keys::storage_of(key).map(|(_, storage)| keys::storage_of_rows(storage)).is_some_and(|storage| {
+            self.this
+                .new_ids
+                .range(..=storage)
+                .next_back()
+                .is_some_and(|(first, count)| storage - first < *count)
+        })
     }
 
     /// Returns a value for `Table::ROW_ID`. These increase within a gateway.
@@ -126,6 +149,7 @@ impl Transaction {
 
     /// Returns the next value of a sequence. After starting over, it returns the same values again.
     pub async fn next_value(&mut self, sequence: Oid, cached: &CachedValues) -> Result<i64> {
+        self.check_may_write()?;
         let sequence = self.catalog().sequence(sequence)?.clone();
         let Some(source) = self.source(&sequence) else {
             let key = (sequence.id, sequence.storage);
@@ -140,6 +164,9 @@ impl Transaction {
         }
         if let Some(again) = self.earlier_value(source).await? {
             return Ok(again);
+        }
+        if self.drawn.values.get(&sequence.storage).is_some_and(|tape| tape.values.len() >= KEPT_VALUES) {
+            return self.fresh_value(&sequence, source, cached).await;
         }
         self.drawn.memory.grow(VALUE_BYTES)?;
         let next = self.fresh_value(&sequence, source, cached).await?;
@@ -237,6 +264,7 @@ impl Transaction {
         is_called: bool,
         cached: &CachedValues,
     ) -> Result<()> {
+        self.check_may_write()?;
         let mut sequence = Sequence::clone(self.catalog().sequence(id)?);
         let Sequence { name, min, max, .. } = &sequence;
         if !(*min..=*max).contains(&value) {

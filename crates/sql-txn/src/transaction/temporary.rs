@@ -28,6 +28,18 @@ impl Temporary {
     }
 }
 
+/// A revision whose commit is under way. If this is dropped, as when a job is canceled, the outcome is unknown.
+pub(super) struct PendingRevision {
+    temporaries: Temporaries,
+    revision: Option<Revision>,
+}
+
+impl Drop for PendingRevision {
+    fn drop(&mut self) {
+        self.revision.take().into_iter().for_each(|revision| self.temporaries.doubt(revision));
+    }
+}
+
 impl Transaction {
     /// Notes that it reads or writes a key, which may belong to a temporary table.
     pub(super) fn note_use(&mut self, key: &[u8]) {
@@ -69,7 +81,7 @@ impl Transaction {
     }
 
     /// Adds the records for its changes of temporary objects to its writes. Returns the new revision, if it has any changes.
-    pub(super) fn record_temporaries(&mut self) -> Result<Option<Revision>> {
+    pub(super) fn record_temporaries(&mut self) -> Result<Option<PendingRevision>> {
         let changed = self.changed_ids(true);
         if changed.is_empty() {
             return Ok(None);
@@ -98,12 +110,15 @@ impl Transaction {
         let bytes = if catalog.is_some() { bytes } else { 0 };
         let number = temporaries.prepare(bytes)?;
         self.set(record, Some(session_record(number))).inspect_err(|_| temporaries.abandon())?;
-        Ok(Some(Revision { number, catalog, bytes, started }))
+        Ok(Some(PendingRevision {
+            temporaries,
+            revision: Some(Revision { number, catalog, bytes, started }),
+        }))
     }
 
     /// Tells the session what has become of the commit of a revision.
-    pub(super) fn settle_revision(&self, revision: Revision, result: &Result<()>) {
-        let Some(temporaries) = &self.temporaries else { return };
+    pub(super) fn settle_revision(&self, mut pending: PendingRevision, result: &Result<()>) {
+        let (Some(revision), temporaries) = (pending.revision.take(), &pending.temporaries) else { return };
         let version = self.this.base.version();
         // The revision may depend on stored objects of the same commit, which the next transaction then has to see.
         let is_cached = |cached: Arc<Catalog>| cached.version() > version && cached.lock().is_none();

@@ -44,7 +44,7 @@ fn too_deep() -> Error {
 
 fn too_large() -> Error {
     error!(PROGRAM_LIMIT_EXCEEDED, "JSON is too large")
-        .with_detail(format!("A document may have {MAX_VALUES} values and {} bytes.", Value::MAX_BYTES))
+        .with_detail(format!("A document may have {MAX_VALUES} values and {} bytes.", Value::max_bytes()))
 }
 
 impl Json {
@@ -87,7 +87,7 @@ impl Json {
     pub fn checked(self) -> Result<Self> {
         let (mut values, mut bytes) = (0, 0);
         self.measure(0, &mut values, &mut bytes)?;
-        if values > MAX_VALUES || bytes > Value::MAX_BYTES { Err(too_large()) } else { Ok(self) }
+        if values > MAX_VALUES || bytes > Value::max_bytes() { Err(too_large()) } else { Ok(self) }
     }
 
     fn measure(&self, depth: usize, values: &mut usize, bytes: &mut usize) -> Result<()> {
@@ -107,7 +107,7 @@ impl Json {
                 }
             }
         }
-        if *bytes > Value::MAX_BYTES { Err(too_large()) } else { Ok(()) }
+        if *bytes > Value::max_bytes() { Err(too_large()) } else { Ok(()) }
     }
 
     /// Returns roughly how many bytes of memory the value takes, including itself.

@@ -187,7 +187,7 @@ impl<'a> Parser<'a> {
         if text.contains(['e', 'E']) {
             self.expanded += number.to_string().len();
         }
-        if self.expanded > Value::MAX_BYTES { Err(too_large()) } else { Ok(number) }
+        if self.expanded > Value::max_bytes() { Err(too_large()) } else { Ok(number) }
     }
 }
 

@@ -50,7 +50,7 @@ fn wrong_bytes_are_refused() {
 
 #[test]
 fn a_short_text_cannot_make_a_huge_array() {
-    let text = format!("{{{}1}}", "1,".repeat(Value::MAX_BYTES / size_of::<Value>()));
+    let text = format!("{{{}1}}", "1,".repeat(Value::max_bytes() / size_of::<Value>()));
     let error = text::parse(&text, Type::BOOL.array(), context()).unwrap_err();
     assert_eq!(error.state, SqlState::PROGRAM_LIMIT_EXCEEDED);
 }

@@ -3,7 +3,8 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use sql_types::key::{self, Direction};
-use sql_types::{Result, SqlState, Type, Value, row};
+use sql_types::row::Stub;
+use sql_types::{Result, SqlState, Type, Value, packed, row};
 
 use crate::samples::{MOOD, Moods, hex, typed_values, types, value};
 
@@ -96,6 +97,24 @@ fn a_row_of_another_format_is_refused() {
     assert_eq!(decode(&[2, 1, 0], Type::INT4).unwrap_err().state, SqlState::DATA_CORRUPTED);
 }
 
+#[test]
+fn a_stub_keeps_its_bytes() {
+    let long = Value::text("x".repeat(200));
+    let whole = row::encode([(1, &Value::Int(10)), (2, &long), (3, &Value::text("a"))]);
+    let (stub, values) = Stub::split(&whole.clone().into(), 100).unwrap();
+    let stored = stub.encode();
+    assert_eq!(hex(&stored), "00020102c80141f27fa4b0ad47675bc00d81795d31250101020a0200030261");
+    // This is all that a gateway of version 0.2.0 makes of it.
+    assert_eq!(decode(&stored, Type::TEXT).unwrap_err().state, SqlState::DATA_CORRUPTED);
+
+    let stub = Stub::decode(&stored).unwrap();
+    let (mut joined, places) = stub.with_room_for(&stub.pointers).unwrap();
+    let [(pointer, start)] = places[..] else { panic!("{places:?}") };
+    assert!(pointer.matches(&values[0]) && !pointer.matches(&[b'y'; 200]));
+    joined[start..start + pointer.length].copy_from_slice(&values[0]);
+    assert_eq!(joined, whole);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -128,6 +147,15 @@ proptest! {
         for ((id, read), (expected_id, written)) in columns.iter().zip((125..).zip(&values)) {
             prop_assert!(*id == expected_id && read.is_identical(written), "{read:?} is not {written:?}");
         }
+    }
+
+    #[test]
+    fn packed_values_come_back_identical((_, values) in typed_values()) {
+        let mut bytes = Vec::new();
+        packed::write_all(&values, &mut bytes);
+        let read = packed::read_all(&bytes)?;
+        prop_assert_eq!(read.len(), values.len());
+        prop_assert!(read.iter().zip(&values).all(|(read, written)| read.is_identical(written)), "{read:?}");
     }
 
     #[test]

@@ -7,6 +7,8 @@ use std::fmt::{self, Display, Formatter};
 pub enum Bug {
     /// One of the catalog.
     Catalog(sql_catalog::mutant::Mutant),
+    /// One of spilling.
+    Spill(sql_spill::mutant::Mutant),
     /// One of transactions.
     Txn(sql_txn::mutant::Mutant),
     /// One of the executor.
@@ -25,6 +27,7 @@ impl Bug {
             .chain(sql_schema::mutant::Mutant::ALL.iter().copied().map(Self::Schema))
             .chain(sql_session::mutant::Mutant::ALL.iter().copied().map(Self::Session))
             .chain(sql_catalog::mutant::Mutant::ALL.iter().copied().map(Self::Catalog))
+            .chain(sql_spill::mutant::Mutant::ALL.iter().copied().map(Self::Spill))
     }
 
     /// Returns the bug with this name.
@@ -37,6 +40,7 @@ impl Bug {
     pub(super) fn plant(self) -> Box<dyn fmt::Debug> {
         match self {
             Self::Catalog(mutant) => Box::new(sql_catalog::mutant::Planted::new(Some(mutant))),
+            Self::Spill(mutant) => Box::new(sql_spill::mutant::Planted::new(Some(mutant))),
             Self::Txn(mutant) => Box::new(sql_txn::mutant::Planted::new(Some(mutant))),
             Self::Exec(mutant) => Box::new(sql_exec::mutant::Planted::new(Some(mutant))),
             Self::Schema(mutant) => Box::new(sql_schema::mutant::Planted::new(Some(mutant))),
@@ -49,6 +53,7 @@ impl Display for Bug {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Catalog(mutant) => mutant.name(),
+            Self::Spill(mutant) => mutant.name(),
             Self::Txn(mutant) => mutant.name(),
             Self::Exec(mutant) => mutant.name(),
             Self::Schema(mutant) => mutant.name(),

@@ -109,7 +109,11 @@ fn stream_of_changes_starves_no_commit() {
     with_two_gateways(async |cluster, mut a, _| {
         rows(&mut a, SETUP).await;
         // Several changes are committed during each call of this gateway.
-        let far = Database::new(Arc::new(Link::lagging(cluster, Duration::from_millis(10))), 3 << 32);
+        let far = Database::new(
+            Arc::new(Link::lagging(cluster, Duration::from_millis(10))),
+            cluster.new_scratch(),
+            3 << 32,
+        );
         let mut far = Client::connect(cluster, &Gateway::new(far, Budget::new(64 << 20), 16 << 20, 100));
         rows(&mut far, "TABLE t").await;
         cluster.state().replays = 0;

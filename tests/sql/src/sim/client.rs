@@ -51,7 +51,7 @@ impl Response {
 
 /// Starts a gateway, which has nothing cached.
 pub fn start_gateway(cluster: &Cluster, id: u64) -> (Database, Arc<Gateway>) {
-    let database = Database::new(Arc::new(Link::new(cluster)), id << 32);
+    let database = Database::new(Arc::new(Link::new(cluster)), cluster.new_scratch(), id << 32);
     (database.clone(), Gateway::new(database, Budget::new(64 << 20), 16 << 20, 100))
 }
 
@@ -69,6 +69,8 @@ struct Socket {
     cancel: Mutex<Option<Duration>>,
     /// How long the next statement may run.
     next_cancel: Mutex<Option<Duration>>,
+    /// The timeout of the running statement.
+    timeout: Mutex<Option<Duration>>,
     /// Whether computing takes time, and `statement_timeout` applies.
     has_timeouts: bool,
 }
@@ -98,6 +100,7 @@ impl Client {
             received: Mutex::default(),
             cancel: Mutex::default(),
             next_cancel: Mutex::default(),
+            timeout: Mutex::default(),
             has_timeouts,
         });
         let login = Login { role: sql_catalog::SUPERUSER, seed: cluster.state().random.random(), ..login };
@@ -250,6 +253,10 @@ fn decode(received: &mut BytesMut) -> Response {
     failure.map_or(Response::Done(lines), Response::Failed)
 }
 
+fn cancelled() -> Error {
+    error!(QUERY_CANCELED, "canceling statement due to user request")
+}
+
 impl sql_session::Client for Socket {
     fn now(&self) -> Timestamp {
         Timestamp(START + i64::try_from(self.cluster.clock.now().as_micros()).unwrap())
@@ -263,13 +270,23 @@ impl sql_session::Client for Socket {
     fn start_statement(&self, timeout: Option<Duration>) {
         let at_random = || self.cluster.fault(0.02).then(|| self.cluster.up_to(20));
         let after = self.next_cancel.lock().unwrap().take().or_else(at_random);
-        let after = after.or(timeout.filter(|_| self.has_timeouts));
+        let timeout = timeout.filter(|_| self.has_timeouts && after.is_none());
+        *self.timeout.lock().unwrap() = timeout;
+        let after = after.or(timeout);
         *self.cancel.lock().unwrap() = after.map(|after| self.cluster.clock.now() + after);
     }
 
     fn lift_timeout(&self) {
         if self.has_timeouts {
             *self.cancel.lock().unwrap() = None;
+        }
+    }
+
+    fn renew_timeout(&self) {
+        if let (Some(timeout), Some(cancel)) =
+            (*self.timeout.lock().unwrap(), &mut *self.cancel.lock().unwrap())
+        {
+            *cancel = self.cluster.clock.now() + timeout;
         }
     }
 
@@ -285,15 +302,16 @@ impl sql_session::Client for Socket {
         let mut cancel = self.cancel.lock().unwrap();
         ready!(cancel.map_or(Poll::Pending, |time| self.cluster.clock.poll_until(time, context)));
         *cancel = None;
-        Poll::Ready(error!(QUERY_CANCELED, "canceling statement due to user request"))
+        Poll::Ready(cancelled())
     }
 
     fn check_interrupt(&self) -> Result<()> {
-        // No time passes between two yields.
-        Ok(())
+        let now = self.cluster.clock.now();
+        self.cancel.lock().unwrap().take_if(|time| *time <= now).map_or(Ok(()), |_| Err(cancelled()))
     }
 
     fn signal(&self, _: Signal) {
+        *self.timeout.lock().unwrap() = None;
         *self.cancel.lock().unwrap() = Some(self.cluster.clock.now());
     }
 

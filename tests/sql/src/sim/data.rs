@@ -87,7 +87,7 @@ impl Data {
         }
     }
 
-    fn holds(&self, condition: &Condition) -> bool {
+    pub fn holds(&self, condition: &Condition) -> bool {
         match condition {
             Condition::Exists(key) => self.get(key, self.latest).value.is_some(),
             Condition::Is(key, value) => self.get(key, self.latest).value == *value,

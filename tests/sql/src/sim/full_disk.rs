@@ -26,7 +26,7 @@ const SCHEMA: [&str; 12] = [
     "CREATE TEMP TABLE temporary AS SELECT 1",
 ];
 
-/// Runs a test on that schema, with limits that make a `DELETE` of all rows a large commit.
+/// Runs a test on that schema, with limits that make a `DELETE` of all rows a staged commit.
 fn with_schema(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
     with_two_gateways(async |cluster, mut a, b| {
         for statement in SCHEMA {

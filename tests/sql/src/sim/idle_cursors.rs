@@ -1,5 +1,6 @@
 //! Cursors and suspended portals that wait for their clients do not take the memory of other sessions.
 
+use sql_spill::Limits;
 use sql_wire::Request;
 
 use super::client::{Client, bind, execute_one_row, parse, sync};
@@ -15,7 +16,7 @@ const LARGE_SORT: &str =
 
 /// Opens sessions until `open` fails in one of them. Then checks that other sessions still work.
 fn assert_spares_bystanders(open: impl AsyncFn(&mut Client) -> crate::Response) {
-    run_in_process(BUDGET_BYTES, async |connect| {
+    run_in_process(BUDGET_BYTES, Limits::new(u64::MAX), async |connect| {
         let mut idle = Vec::new();
         let refusal = loop {
             assert!(idle.len() < 20, "the cursors are not limited");
@@ -30,7 +31,7 @@ fn assert_spares_bystanders(open: impl AsyncFn(&mut Client) -> crate::Response) 
         assert_eq!(connect().query(LARGE_SORT).await.failure, None);
 
         // Drivers ask for a single row in this way. The portal is closed at once, and so is never idle.
-        let first_row = vec![parse("", &sorted()), bind("", ""), execute_one_row(""), sync()];
+        let first_row = vec![parse("", &unnested()), bind("", ""), execute_one_row(""), sync()];
         assert_eq!(connect().exchange(first_row).await.failure, None);
         let small = "BEGIN; DECLARE c CURSOR FOR SELECT generate_series(1, 9) ORDER BY 1; MOVE c";
         assert_eq!(connect().query(small).await.failure, None);
@@ -49,25 +50,38 @@ fn grouped() -> String {
     format!("SELECT s, count(*) FROM {ROWS} r GROUP BY s")
 }
 
-#[test]
-fn the_cursor_that_is_one_too_many_gets_the_error() {
-    let joined = format!("SELECT a.s, b.s FROM {ROWS} a JOIN {ROWS} b ON a.s = b.s");
-    let large_values = "SELECT repeat('x', 10000) || g FROM generate_series(1, 100) g ORDER BY 1";
-    for query in [&sorted(), &grouped(), &joined, large_values] {
-        let sql = format!("BEGIN; DECLARE c CURSOR FOR {query}; MOVE 2 IN c");
-        assert_spares_bystanders(async |client| client.query(&sql).await);
-    }
+/// An array is one value, which cannot spill.
+fn unnested() -> String {
+    format!("SELECT unnest(array_agg(s)) FROM {ROWS} r")
 }
 
 #[test]
-fn held_cursors_count_as_idle() {
-    let sql = format!("DECLARE c CURSOR WITH HOLD FOR SELECT s FROM {ROWS} r");
+fn the_cursor_that_is_one_too_many_gets_the_error() {
+    let sql = format!("BEGIN; DECLARE c CURSOR FOR {}; MOVE 2 IN c", unnested());
     assert_spares_bystanders(async |client| client.query(&sql).await);
 }
 
 #[test]
+fn cursors_that_can_spill_are_not_refused() {
+    let joined = format!("SELECT a.s, b.s FROM {ROWS} a JOIN {ROWS} b ON a.s = b.s");
+    let large_values = "SELECT repeat('x', 10000) || g FROM generate_series(1, 100) g ORDER BY 1";
+    let open = [&sorted(), &grouped(), &joined, large_values]
+        .map(|query| format!("BEGIN; DECLARE c CURSOR FOR {query}; MOVE 2 IN c"));
+    let held = format!("DECLARE c CURSOR WITH HOLD FOR SELECT s FROM {ROWS} r");
+    for sql in open.iter().chain([&held]) {
+        run_in_process(BUDGET_BYTES, Limits::new(u64::MAX), async |connect| {
+            let mut idle = [(); 6].map(|()| connect());
+            for client in &mut idle {
+                assert_eq!(client.query(sql).await.failure, None, "{sql}");
+            }
+            assert_eq!(connect().query(LARGE_SORT).await.failure, None);
+        });
+    }
+}
+
+#[test]
 fn suspended_portals_count_as_idle() {
-    let suspend = |last| vec![parse("", &sorted()), bind("p", ""), execute_one_row("p"), last];
+    let suspend = |last| vec![parse("", &unnested()), bind("p", ""), execute_one_row("p"), last];
     assert_spares_bystanders(async |client| client.exchange(suspend(Request::Flush)).await);
     assert_spares_bystanders(async |client| {
         client.query("BEGIN").await;
@@ -79,7 +93,7 @@ fn suspended_portals_count_as_idle() {
 fn a_cursor_releases_the_rows_that_it_has_returned() {
     let unmatched = format!("SELECT r.s FROM (SELECT 0 AS g) l FULL JOIN {ROWS} r ON l.g = r.g");
     for query in [sorted(), grouped(), unmatched] {
-        run_in_process(BUDGET_BYTES, async |connect| {
+        run_in_process(BUDGET_BYTES, Limits::new(u64::MAX), async |connect| {
             let mut client = connect();
             client.query("BEGIN").await;
             for cursor in 0..10 {

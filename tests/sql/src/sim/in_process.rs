@@ -12,10 +12,16 @@ use super::client::Client;
 use super::maintain;
 use super::store::{Cluster, Link};
 
-/// Runs a test against a new gateway with a memory budget. The test gets a function that opens a session.
-pub fn run_in_process<T>(budget_bytes: usize, test: impl AsyncFnOnce(&dyn Fn() -> Client) -> T) -> T {
+/// Runs a test against a new gateway with a memory budget and a scratch space.
+/// The test gets a function that opens a session.
+pub fn run_in_process<T>(
+    budget_bytes: usize,
+    scratch: sql_spill::Limits,
+    test: impl AsyncFnOnce(&dyn Fn() -> Client) -> T,
+) -> T {
     let cluster = Cluster::new(0);
-    let database = Database::new(Arc::new(Link::new(&cluster)), 1 << 32);
+    cluster.state().scratch = scratch;
+    let database = Database::new(Arc::new(Link::new(&cluster)), cluster.new_scratch(), 1 << 32);
     let gateway = Gateway::new(database.clone(), Budget::new(budget_bytes), 16 << 20, 100);
     let connect = || Client::postgres(&cluster, &gateway);
     let (test, background) = (pin!(test(&connect)), pin!(maintain(&cluster, &database, &gateway)));

@@ -16,6 +16,7 @@ mod growth;
 #[cfg(test)]
 mod idle_cursors;
 mod in_process;
+mod locks;
 mod pair;
 mod reads;
 mod recovery;
@@ -24,6 +25,9 @@ mod schedules;
 #[cfg(test)]
 mod sequences;
 mod serial;
+#[cfg(test)]
+mod spilling;
+mod staging;
 mod store;
 mod stored;
 mod temporary;
@@ -41,6 +45,7 @@ use futures_util::future::{join, join3, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use rand::RngExt;
 use sql_session::Gateway;
+use sql_spill::Scratch;
 use sql_txn::{Database, Limits};
 
 pub use bug::Bug;
@@ -57,10 +62,19 @@ const GATEWAYS: usize = 3;
 const TRANSACTIONS: usize = 60;
 /// The longest life of a gateway, in milliseconds.
 const LIFE: u64 = 600;
-/// How long the owner of a large commit may be silent. Pauses are often longer.
+/// How long a gateway may be silent. Pauses are often longer.
 const SILENCE: Duration = Duration::from_millis(50);
 /// After this time without faults, the jobs are done and dead gateways forgotten.
 const TIDY_AFTER: Duration = Duration::from_secs(160);
+
+/// The size of a value of the store. Descriptors still fit into it.
+const VALUE_BYTES: usize = 4096;
+
+/// Returns limits under which a collection spills once it has so many bytes, and has many blocks and merges.
+#[must_use]
+pub fn tiny_scratch(buffer_bytes: usize) -> sql_spill::Limits {
+    sql_spill::Limits { bytes: u64::MAX, buffer_bytes, block_bytes: 64, fan_in: 3 }
+}
 
 /// What has happened in some runs.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -74,9 +88,11 @@ pub struct Tally {
     /// The jobs that another gateway has completed.
     pub takeovers: usize,
     /// The writes of loads.
-    pub spills: usize,
-    /// The large commits that were completed.
-    pub large_commits: usize,
+    pub loads: usize,
+    /// The bytes that were written to scratch space.
+    pub spilled: u64,
+    /// The staged commits that were decided.
+    pub staged_commits: usize,
     /// Those that were aborted.
     pub aborted: usize,
     /// The transactions that ended with `40001`.
@@ -94,18 +110,19 @@ impl Display for Tally {
             commits,
             build_steps,
             takeovers,
-            spills,
-            large_commits,
+            loads,
+            spilled,
+            staged_commits,
             aborted,
             conflicts,
             unknown,
             deaths,
         } = self;
         write!(f, "{transactions} transactions, {commits} commits, {conflicts} serialization failures, ")?;
-        write!(f, "{large_commits} large commits, {aborted} aborted ones, ")?;
+        write!(f, "{staged_commits} staged commits, {aborted} aborted ones, ")?;
         write!(
             f,
-            "{build_steps} steps of builds, {takeovers} builds taken over, {spills} writes of loads, "
+            "{build_steps} steps of builds, {takeovers} builds taken over, {loads} writes of loads, {spilled} bytes spilled, "
         )?;
         write!(f, "{unknown} unknown outcomes, {deaths} dead gateways")
     }
@@ -145,17 +162,22 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
     tally.conflicts += ending_in("40001");
     tally.unknown += ending_in("08007");
     tally.deaths += deaths.get();
-    tally.large_commits += state.large_commits[0];
-    tally.aborted += state.large_commits[1];
+    tally.staged_commits += state.locks.ended[0];
+    tally.aborted += state.locks.ended[1];
 
     tally.build_steps += state.builds[0];
     tally.takeovers += state.builds[1];
-    tally.spills += state.spills;
+    tally.loads += state.loads;
+    tally.spilled += state.scratches.iter().map(Scratch::written).sum::<u64>();
+    if state.scratches.iter().any(|scratch| scratch.used() > 0) {
+        return Err("a scratch file is left".into());
+    }
     let commits = state.commits.clone();
     tally.commits += commits.len();
 
     stored::check_indexes(&state.data, commits.iter().map(|(_, timestamp)| *timestamp))?;
     stored::check_tidy(&state.data)?;
+    stored::check_chunks(&state.data, VALUE_BYTES)?;
     tickets.into_inner().check()?;
     serial::check(&history, &commits)
 }
@@ -171,6 +193,8 @@ impl Run {
             let state = &mut *self.cluster.state();
             state.limits.operations = state.random.random_range(6..12);
             state.limits.silence = SILENCE;
+            state.limits.value_bytes = VALUE_BYTES;
+            state.scratch = tiny_scratch([0, 600, 2000, usize::MAX][state.random.random_range(0..4)]);
             state.limits.solo_draws = state.random.random_range(0..3);
             (state.has_faults, state.is_split) = (true, state.random.random());
             state.abandons_changes = workload::abandons_changes(self.seed);

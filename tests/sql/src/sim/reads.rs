@@ -8,7 +8,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use sql_session::Gateway;
 use sql_txn::{
-    ChangesPage, Database, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write,
+    ChangesPage, Database, Limits, Moment, Outcome, Owner, Page, Priority, Read, Span, Stage, Staged, Store,
+    Swap, Write,
 };
 use sql_types::{Budget, Result};
 
@@ -20,7 +21,12 @@ use super::store::{Cluster, Link, data_prefix};
 pub fn keys_read(statements: &[&str]) -> Vec<usize> {
     let cluster = Cluster::new(0);
     let store = Arc::new(Counting { link: Link::new(&cluster), keys: AtomicUsize::new(0) });
-    let gateway = Gateway::new(Database::new(store.clone(), 1 << 32), Budget::new(256 << 20), 128 << 20, 100);
+    let gateway = Gateway::new(
+        Database::new(store.clone(), cluster.new_scratch(), 1 << 32),
+        Budget::new(256 << 20),
+        128 << 20,
+        100,
+    );
     let (mut client, mut counts) = (Client::connect(&cluster, &gateway), Vec::new());
     cluster.clock.run(async {
         for statement in statements {
@@ -97,8 +103,24 @@ impl Store for Counting {
         self.link.raise_barrier(barrier)
     }
 
-    fn hold(&self, timestamp: u64) -> Hold {
-        self.link.hold(timestamp)
+    fn stage(&self, stage: Stage) -> BoxFuture<'_, Result<Staged>> {
+        self.link.stage(stage)
+    }
+
+    fn keep_alive(&self, owner: Owner) -> BoxFuture<'_, Result<()>> {
+        self.link.keep_alive(owner)
+    }
+
+    fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>> {
+        self.link.resolve(owner, span)
+    }
+
+    fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>> {
+        self.link.hold(timestamp, duration)
+    }
+
+    fn release_hold(&self, hold: u64) -> BoxFuture<'_, Result<()>> {
+        self.link.release_hold(hold)
     }
 
     fn claim(

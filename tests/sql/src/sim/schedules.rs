@@ -1,9 +1,8 @@
 //! Schedules that chance would not find: they take minutes, or need an exact size or order.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{join, select};
+use futures_util::future::join;
 use sql_catalog::keys;
 
 use super::client::{Client, bind, execute, parse, sync};
@@ -72,36 +71,6 @@ fn hot_group_spreads_and_is_folded() {
         assert!(slots() > 1);
         cluster.clock.sleep(Duration::from_secs(30)).await;
         assert_eq!((slots(), rows(&mut a, "TABLE v").await), (1, vec!["40".to_owned()]));
-    });
-}
-
-#[test]
-fn load_into_a_locked_table_sees_its_own_rows() {
-    with_two_gateways(async |cluster, mut a, mut b| {
-        rows(&mut a, "CREATE TABLE t (n int PRIMARY KEY)").await;
-        cluster.state().limits.operations = 12;
-        let appears = async |prefix| {
-            let is_missing = || {
-                let data = &cluster.state().data;
-                data.with_prefix(prefix, data.latest).is_empty()
-            };
-            while is_missing() {
-                cluster.clock.sleep(Duration::from_micros(100)).await;
-            }
-        };
-        let lock = async {
-            appears(keys::LOADS).await;
-            select(
-                pin!(rows(&mut b, "INSERT INTO t SELECT generate_series(-30, -1)")),
-                pin!(appears(keys::LOCK)),
-            )
-            .await;
-        };
-        rows(&mut a, "BEGIN").await;
-        let data = String::from_iter((0..120).map(|n| format!("{n}\n")));
-        join(rows(&mut a, &format!("COPY t FROM STDIN\n{data}")), lock).await;
-        assert_eq!(rows(&mut a, "SELECT count(*) FROM t").await, ["120"]);
-        rows(&mut a, "COMMIT").await;
     });
 }
 

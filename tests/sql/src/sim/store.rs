@@ -1,6 +1,6 @@
 //! A model of the cluster, with tiny limits and with everything that can go wrong on the way to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -10,14 +10,16 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
+use sql_spill::{MemoryDisk, Scratch};
 use sql_txn::{
-    ChangesPage, Condition, Hold, Limits, Moment, Outcome, Page, Priority, Read, Span, Store, Swap, Write,
-    too_large,
+    ChangesPage, Condition, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority, Read, Span, Stage,
+    Staged, Store, Swap, Write, too_large,
 };
 use sql_types::{Result, error};
 
 use super::clock::Clock;
 use super::data::Data;
+use super::locks::LockTable;
 
 /// How long a claim lasts.
 const CLAIM_TIME: Duration = Duration::from_secs(1);
@@ -34,7 +36,15 @@ pub struct State {
     /// The id of the cluster.
     pub id: u64,
     pub data: Data,
+    pub locks: LockTable,
     pub limits: Limits,
+    /// The limits of the scratch space that a new gateway gets, and the spaces of all gateways.
+    pub scratch: sql_spill::Limits,
+    pub scratches: Vec<Scratch>,
+    /// If this is set, timestamps get too old after this time unless they are held. Otherwise only faults make them so.
+    pub retention: Option<Duration>,
+    /// The latest timestamp at each moment within the retention.
+    ages: VecDeque<(Duration, u64)>,
     /// Whether calls are slow, fail, and end pages early.
     pub has_faults: bool,
     /// Whether each read gets a timestamp of its own, as on a cluster with several ranges.
@@ -49,16 +59,12 @@ pub struct State {
     pub running: Option<usize>,
     /// The transactions whose writes were applied, in that order, each with its timestamp.
     pub commits: Vec<(usize, u64)>,
-    /// The transaction that has last taken the lock of a large commit.
-    locker: Option<usize>,
-    /// How many of these were completed, and how many aborted.
-    pub large_commits: [usize; 2],
     /// The transaction of each job that builds, by the key of its progress.
     jobs: BTreeMap<Bytes, Option<usize>>,
     /// How many steps builds have made, and how many were completed by another gateway.
     pub builds: [usize; 2],
     /// How many writes loads have made.
-    pub spills: usize,
+    pub loads: usize,
     /// How many calls the gateways have made, and how many of them would have taken an entry in the log.
     pub round_trips: usize,
     pub log_entries: usize,
@@ -106,7 +112,7 @@ impl State {
             return first.filter(|_| is_done);
         }
         if matches!(&write.conditions[..], [Condition::Exists(key)] if key.starts_with(keys::LOADS)) {
-            self.spills += usize::from(sender.is_some());
+            self.loads += usize::from(sender.is_some());
             return None;
         }
         let reads_progress = |condition: &Condition| matches!(condition, Condition::Unchanged(span, _) if span.is_key() && span.start.starts_with(keys::PROGRESS));
@@ -114,17 +120,35 @@ impl State {
         if write.conditions.iter().any(reads_progress) {
             return None;
         }
-        match (write.changes.iter().find(|(key, _)| key == keys::LOCK), &write.conditions[..]) {
-            (Some((_, Some(_))), _) => self.locker = sender,
-            (Some(_), [Condition::Is(key, _)]) if key == keys::VERSION => self.large_commits[1] += 1,
-            (Some(_), _) => {
-                self.large_commits[0] += 1;
-                return self.locker;
-            }
-            _ if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) => {}
-            _ => return sender,
+        sender
+    }
+
+    fn apply(&mut self, write: Write, sender: Option<usize>, now: Duration) -> Outcome {
+        if let Some(owner) = self.locks.blocker(&write) {
+            return Outcome::Locked(owner);
         }
-        None
+        let write = self.locks.with_staged(write);
+        let outcome = self.data.write(&write);
+        self.end_claim(write.priority);
+        if let Outcome::Applied(timestamp) = outcome {
+            self.locks.note(&write, timestamp, now);
+            let committed = self.committed_by(&write, sender);
+            self.commits.extend(committed.map(|transaction| (transaction, timestamp)));
+        }
+        outcome
+    }
+
+    /// Lets timestamps get too old as the retention and the holds say.
+    fn collect_garbage(&mut self, now: Duration) {
+        let Some(retention) = self.retention else { return };
+        self.ages.push_back((now, self.data.latest));
+        while self.ages.get(1).is_some_and(|(then, _)| *then + retention <= now) {
+            self.ages.pop_front();
+        }
+        if self.ages[0].0 + retention <= now {
+            self.data.oldest =
+                self.data.oldest.max(self.locks.oldest_hold(now).unwrap_or(u64::MAX).min(self.ages[0].1));
+        }
     }
 }
 
@@ -134,7 +158,12 @@ impl Cluster {
             random: StdRng::seed_from_u64(seed),
             id: 1,
             data: Data::default(),
+            locks: LockTable::default(),
             limits: Limits::default(),
+            scratch: sql_spill::Limits::new(u64::MAX),
+            scratches: Vec::new(),
+            retention: None,
+            ages: VecDeque::new(),
             has_faults: false,
             is_split: false,
             abandons_changes: false,
@@ -142,11 +171,9 @@ impl Cluster {
             is_full: false,
             running: None,
             commits: Vec::new(),
-            locker: None,
-            large_commits: [0; 2],
             jobs: BTreeMap::new(),
             builds: [0; 2],
-            spills: 0,
+            loads: 0,
             round_trips: 0,
             log_entries: 0,
             bytes_read: 0,
@@ -164,16 +191,22 @@ impl Cluster {
         while let Some(first) = state.in_flight.first_entry().filter(|first| first.key().0 <= now) {
             let ((_, number), (write, transaction)) = first.remove_entry();
             if state.outcomes[number].is_none() {
-                let outcome = state.data.write(&write);
-                state.end_claim(write.priority);
-                if let Outcome::Applied(timestamp) = outcome {
-                    let committed = state.committed_by(&write, transaction);
-                    state.commits.extend(committed.map(|transaction| (transaction, timestamp)));
-                }
-                state.outcomes[number] = Some(outcome);
+                state.outcomes[number] = Some(state.apply(write, transaction, now));
             }
         }
+        while let Some(expiry) = state.locks.expiry(now) {
+            state.apply(expiry, None, now);
+        }
+        state.collect_garbage(now);
         state
+    }
+
+    /// Returns the scratch space for a new gateway.
+    pub fn new_scratch(&self) -> Scratch {
+        let mut state = self.state();
+        let scratch = Scratch::new(MemoryDisk, state.scratch);
+        state.scratches.push(scratch.clone());
+        scratch
     }
 
     /// Returns whether a fault with this probability happens.
@@ -258,13 +291,18 @@ impl Link {
         check_form(&write, self.limits());
         // The kind of a write is told from the conditions that can fail.
         write.conditions.retain(|condition| !matches!(condition, Condition::BarrierAtMost(u64::MAX)));
-        let is_commit = write.changes.iter().any(|(key, _)| {
-            key == keys::VERSION
-                || [keys::TABLES, keys::PROGRESS, keys::SESSIONS].iter().any(|prefix| key.starts_with(prefix))
-        });
+        let is_decision = write.lease.is_none()
+            && write.changes.iter().any(|(key, value)| key.starts_with(keys::OWNERS) && value.is_some());
+        let is_commit = is_decision
+            || write.changes.iter().any(|(key, _)| {
+                key == keys::VERSION
+                    || [keys::TABLES, keys::PROGRESS, keys::SESSIONS]
+                        .iter()
+                        .any(|prefix| key.starts_with(prefix))
+            });
         let transaction = self.cluster.state().running.filter(|_| is_commit);
-        // Another gateway then takes over, at the worst moment.
-        if write.changes.iter().any(|(key, _)| key.starts_with(keys::LARGE_COMMITS)) {
+        // Its record then expires at the worst moment.
+        if is_decision {
             self.pause(0.05);
         }
         Box::pin(async move {
@@ -402,7 +440,7 @@ impl Store for Link {
                             Swap::Rejected
                         });
                     }
-                    (Outcome::Rejected, _) => return Ok(Swap::Rejected),
+                    (Outcome::Rejected | Outcome::Locked(_), _) => return Ok(Swap::Rejected),
                     // The client library sends it again.
                     (Outcome::Unknown(_), _) => {}
                 }
@@ -433,9 +471,38 @@ impl Store for Link {
         })
     }
 
-    /// Holds nothing: a hold may be lost, so nothing may rely on it.
-    fn hold(&self, _: u64) -> Hold {
-        Box::new(())
+    fn stage(&self, stage: Stage) -> BoxFuture<'_, Result<Staged>> {
+        Box::pin(async move {
+            let has_puts = matches!(&stage.locks, Locks::Keys(keys) if keys.iter().any(|key| matches!(key.2, Intent::Put(_))));
+            let staged = self.read(None, |state, _| {
+                if state.is_full && has_puts && !stage.frees_space {
+                    return Err(error!(DISK_FULL, "the disks are full"));
+                }
+                Ok(state.locks.stage(stage, &mut state.data))
+            });
+            let staged = staged.await?;
+            if self.cluster.fault(0.01) { Err(error!(SYSTEM_ERROR, "the response was lost")) } else { staged }
+        })
+    }
+
+    fn keep_alive(&self, owner: Owner) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.read(None, move |state, _| state.locks.keep_alive(&owner, self.cluster.clock.now())))
+    }
+
+    fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>> {
+        Box::pin(self.read(None, move |state, _| state.locks.resolve(&owner, span, state.limits.operations)))
+    }
+
+    /// Faults make timestamps too old all the same: a hold may be lost, so no result may depend on it.
+    fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>> {
+        Box::pin(self.read(Some(timestamp), move |state, _| {
+            state.locks.holds.push((timestamp, self.cluster.clock.now() + duration));
+            state.locks.holds.len() as u64 - 1
+        }))
+    }
+
+    fn release_hold(&self, hold: u64) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.read(None, move |state, _| state.locks.holds[hold as usize].1 = Duration::ZERO))
     }
 
     /// Makes nobody wait by default: a claim may end at any time, so nothing may rely on it. Any key may begin a range.
@@ -464,6 +531,10 @@ impl Store for Link {
 /// Panics if the cluster would refuse a write that the gateway could have known to be wrong, or might date it early.
 fn check_form(Write { conditions, changes, .. }: &Write, limits: Limits) {
     assert!(changes.len().max(conditions.len()) <= limits.operations, "a write is too large");
+    assert!(
+        changes.iter().flat_map(|(_, value)| value).all(|value| value.len() <= limits.value_bytes),
+        "a value is too large"
+    );
     assert_eq!(BTreeMap::from_iter(changes.iter().cloned()).len(), changes.len(), "a key is written twice");
     let is_empty =
         |condition: &Condition| matches!(condition, Condition::Unchanged(span, _) if span.start >= span.end);

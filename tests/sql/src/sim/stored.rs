@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, Object, Table, keys};
+use sql_types::row::Stub;
 use sql_types::{NoNames, Value};
 
 use super::data::Data;
@@ -17,8 +18,7 @@ pub fn check_indexes(data: &Data, timestamps: impl Iterator<Item = u64>) -> Resu
         if present != version {
             (version, catalog) = (present, catalog_at(data, timestamp));
         }
-        let is_locked = |table: &Table| catalog.lock().is_some_and(|lock| lock.tables.contains(&table.id));
-        for table in tables(&catalog).filter(|table| !table.indexes.is_empty() && !is_locked(table)) {
+        for table in tables(&catalog).filter(|table| !table.indexes.is_empty()) {
             let rows = data.with_prefix(&keys::index_prefix(table, &table.primary), timestamp);
             let rows = Vec::from_iter(rows.values().map(|row| decode(table, row)));
             for index in &table.indexes {
@@ -45,8 +45,10 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     if catalog.builds().next().is_some() {
         return Err("a build is left".into());
     }
-    let prefixes = tables(&catalog)
-        .flat_map(|table| table.storages().map(|storage| keys::storage_prefix(table.id, storage)));
+    let prefixes = tables(&catalog).flat_map(|table| {
+        let storages = table.storages().chain([keys::storage_of_chunks(table.primary.storage)]);
+        storages.map(|storage| keys::storage_prefix(table.id, storage))
+    });
     let prefixes = Vec::from_iter(prefixes);
     let keys = [
         &data_prefix(),
@@ -56,6 +58,7 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
         keys::LOCK,
         keys::LARGE_COMMITS,
         keys::LOADS,
+        keys::OWNERS,
         keys::PROGRESS,
         keys::STATEMENTS,
     ]
@@ -64,6 +67,19 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     match keys.iter().flat_map(BTreeMap::keys).find(|key| !is_used(key)) {
         Some(key) => Err(format!("the key {key:?} is left")),
         None => Ok(()),
+    }
+}
+
+/// Checks that the chunks of large values are those that rows point to.
+pub fn check_chunks(data: &Data, value_bytes: usize) -> Result<(), String> {
+    let (chunks, rows): (Vec<_>, Vec<_>) =
+        data.with_prefix(&data_prefix(), data.latest).into_iter().partition(|(key, _)| keys::is_chunk(key));
+    let pointers = rows.iter().filter_map(|(_, row)| Stub::decode(row).ok()).flat_map(|stub| stub.pointers);
+    let expected: usize = pointers.map(|pointer| pointer.length.div_ceil(value_bytes / 4)).sum();
+    if chunks.len() == expected {
+        Ok(())
+    } else {
+        Err(format!("there are {} chunks for {expected}", chunks.len()))
     }
 }
 
@@ -81,7 +97,8 @@ fn tables(catalog: &Catalog) -> impl Iterator<Item = &Table> {
         .filter_map(|object| if let Object::Table(table) = object { Some(&**table) } else { None })
 }
 
-fn decode(table: &Table, row: &[u8]) -> Vec<Value> {
+fn decode(table: &Table, row: &Bytes) -> Vec<Value> {
+    let row = &Stub::decode(row).map_or(row.clone(), |stub| stub.inline);
     let columns = Vec::from_iter(table.row_columns());
     let mut values = vec![Value::Null; columns.len()];
     keys::decode_row(table, row, &columns, &NoNames, |at, value| values[at] = value).unwrap();

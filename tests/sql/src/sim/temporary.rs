@@ -97,7 +97,7 @@ fn catalog_stays_as_it_is() {
         ] {
             assert!(matches!(a.run(statement, Some(0)).await, Response::Done(_)), "{statement}");
         }
-        assert!(cluster.state().spills > 0 && cluster.state().builds[0] > 0);
+        assert!(cluster.state().loads > 0 && cluster.state().builds[0] > 0);
         assert_eq!(rows(&mut a, "TABLE v").await, ["40|40"]);
         assert_eq!(rows(&mut a, "SELECT nextval('t_id_seq')").await, ["41"]);
         assert_eq!(rows(&mut b, "SELECT count(*) FROM pg_class WHERE relpersistence = 't'").await, ["0"]);
@@ -132,6 +132,19 @@ fn schema_of_an_old_gateway_is_dropped() {
         cluster.clock.sleep(TIDY_AFTER).await;
         assert_eq!(stored::check_tidy(&cluster.state().data), Ok(()));
     });
+}
+
+#[test]
+fn canceled_build_keeps_the_temporary_tables() {
+    for micros in (0..30_000).step_by(500) {
+        with_two_gateways(async |cluster, mut a, _| {
+            rows(&mut a, "CREATE TEMP TABLE t AS SELECT generate_series(1, 5) AS n").await;
+            cluster.state().limits.operations = 12;
+            a.cancel_after(Duration::from_micros(micros));
+            a.run("CREATE INDEX ON t (n)", None).await;
+            assert_eq!(rows(&mut a, "SELECT count(*) FROM t").await, ["5"], "after {micros} µs");
+        });
+    }
 }
 
 #[test]

@@ -7,10 +7,11 @@ use sql_catalog::mutant::Mutant as Catalog;
 use sql_exec::mutant::Mutant as Exec;
 use sql_schema::mutant::Mutant as Schema;
 use sql_session::mutant::Mutant as Session;
+use sql_spill::mutant::Mutant as Spill;
 use sql_txn::mutant::Mutant as Txn;
 
 use super::tickets::SERIES;
-use super::{Bug, catalog, temporary};
+use super::{Bug, catalog, staging, temporary};
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -25,6 +26,7 @@ pub const SETUP: &[&str] = &[
     "CREATE TABLE items (id int PRIMARY KEY, code int)",
     "INSERT INTO items SELECT n, n % 11 FROM generate_series(0, 11) n",
     "CREATE TABLE heap AS SELECT generate_series(0, 7) AS id, 0 AS item",
+    "CREATE TABLE blobs AS SELECT generate_series(0, 2) AS id, 0 AS n, 'x' AS body",
     "CREATE MATERIALIZED VIEW by_sign AS SELECT id < 0 AS is_low, count(*), sum(balance) FROM accounts GROUP BY 1",
 ];
 
@@ -36,6 +38,7 @@ pub const CONTENTS: &[&str] = &[
     "SELECT * FROM extra ORDER BY id",
     "SELECT * FROM items ORDER BY id",
     "SELECT * FROM heap ORDER BY id, item",
+    "SELECT id, n, md5(body) FROM blobs ORDER BY 1, 2, 3",
     "SELECT conname FROM pg_constraint ORDER BY 1",
     "CALL kv_check()",
 ];
@@ -47,7 +50,7 @@ pub const TICKET: &str = "SELECT nextval('tickets')";
 pub const SET_TICKET: &str = "SELECT setval('tickets', ";
 
 // In these, a semicolon separates the requests of a transaction, and `$a`, `$b` and `$c` are small random numbers.
-// `$s` is the start of a new series of tickets.
+// `$s` is the start of a new series of tickets, and `$x` a long text.
 
 const TRANSFERS: &[&str] = &[
     "UPDATE accounts SET balance = balance + 1 WHERE id = $a RETURNING balance",
@@ -169,6 +172,12 @@ const LARGE: &[&str] = &[
     "BEGIN; DROP INDEX IF EXISTS by_code; CREATE INDEX by_code ON items (code); COMMIT",
     "INSERT INTO cards SELECT n, $a FROM generate_series(10, 22) n",
     "DELETE FROM cards",
+    "UPDATE items SET code = code + (SELECT balance FROM accounts WHERE id = $a) * 100 WHERE id IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)",
+    "BEGIN; UPDATE items SET code = code + 100 WHERE id < 6; SAVEPOINT s; DELETE FROM items; ROLLBACK TO s; \
+     DECLARE c CURSOR FOR SELECT * FROM items ORDER BY id DESC; UPDATE items SET code = code + 100; FETCH ALL c; COMMIT",
+    "BEGIN; DROP TABLE extra; CREATE TABLE extra (id int PRIMARY KEY, n int); INSERT INTO extra SELECT id, code FROM items; COMMIT",
+    "ALTER TABLE items ALTER code TYPE int USING code + 100",
+    "UPDATE accounts SET balance = balance + 1;INSERT INTO cards SELECT n, 0 FROM generate_series(30, 38) n ON CONFLICT DO NOTHING",
 ];
 
 /// What meets them.
@@ -179,6 +188,45 @@ const BYSTANDERS: &[&str] = &[
     "UPDATE accounts SET balance = balance + 1 WHERE id = $a RETURNING balance",
     "UPDATE accounts SET balance = (SELECT code % 7 FROM items WHERE id = 11) WHERE id = $a RETURNING balance",
     "BEGIN; SELECT code FROM items WHERE id = $a FOR UPDATE; INSERT INTO cards VALUES ($a + 10, 0); COMMIT",
+    "DELETE FROM accounts WHERE id = $a",
+    "INSERT INTO accounts (id, balance) VALUES ($a, 1)",
+    "INSERT INTO items VALUES ($a + 12, (SELECT max(code) FROM items))",
+];
+
+/// Staged children, and the deletion of their parents.
+const PARENTS: &[&str] = &[
+    "INSERT INTO loans SELECT $a FROM generate_series(1, 13)",
+    "DELETE FROM loans",
+    "DELETE FROM accounts WHERE id = $a",
+    "INSERT INTO accounts (id, balance) VALUES ($a, 1)",
+];
+
+/// Rows that do not fit into a value of the store.
+const BLOBS: &[&str] = &[
+    "UPDATE blobs SET body = repeat('$b', 2000 * $c + 3000) WHERE id = $a",
+    "UPDATE blobs SET body = repeat('$b', 2000 * $c + 3000) WHERE id = $a",
+    "UPDATE blobs SET n = n + 1 WHERE id = $a",
+    "SELECT id, n, md5(body) FROM blobs ORDER BY 1, 2, 3",
+    "SELECT id, n FROM blobs ORDER BY 1, 2",
+    "DELETE FROM blobs WHERE id = $a",
+    "BEGIN; INSERT INTO blobs VALUES ($a, 0, repeat('x', 9000)); UPDATE blobs SET body = left(body, 5000) WHERE id = $b; COMMIT",
+    "COPY blobs FROM STDIN\n$a\t0\t$x\n",
+    "TRUNCATE blobs",
+    "ALTER TABLE blobs ADD CONSTRAINT keyed PRIMARY KEY (id)",
+    "ALTER TABLE blobs DROP CONSTRAINT IF EXISTS keyed",
+];
+
+/// Queries whose order shows how they ran, between writes that make them run again.
+const SPILLS: &[&str] = &[
+    "SELECT id FROM items ORDER BY code % 3",
+    "SELECT code % 4, array_agg(id), count(DISTINCT code % 3), string_agg(code::text, ',' ORDER BY id % 2) FROM items GROUP BY 1",
+    "SELECT DISTINCT code % 7 FROM items",
+    "SELECT a.id, b.id FROM items a LEFT JOIN items b ON a.code % 5 = b.code % 7",
+    "SELECT a.id, b.id FROM items a FULL JOIN items b ON a.code % 9 = b.code % 11 + $a",
+    "SELECT code % 4 FROM items EXCEPT ALL SELECT balance FROM accounts",
+    "SELECT id FROM items WHERE id IN (SELECT code % 12 FROM items) AND id > $a ORDER BY id DESC",
+    "BEGIN; SELECT sum(balance) FROM accounts WHERE id < 0; UPDATE items SET code = code + 1 WHERE id = $a * 3 RETURNING code; COMMIT",
+    "UPDATE items SET code = code + 1 WHERE id = $a * 3",
 ];
 
 /// Constraints that come and go.
@@ -299,6 +347,9 @@ const MIXES: &[&[&[&str]]] = &[
     &[TRANSFERS, INSERTS, SCHEMA, USES, BUILDS, ITEMS, LARGE, VIEWS, LOADS],
     &[UNRELATED, UNRELATED, TRANSFERS],
     &[TEMPORARY],
+    &[PARENTS],
+    &[BLOBS],
+    &[SPILLS],
 ];
 
 /// Returns the seeds with which to look for a bug. For a rare one, these are only those whose mix can show it.
@@ -306,15 +357,32 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
     let needs_probes = matches!(bug, Bug::Txn(Txn::SharesEarlierProbe | Txn::SnapshotPrecedesRead));
     let kind = match bug {
         _ if needs_probes => Some(AUDITS),
-        Bug::Txn(Txn::ChunkIsAppliedTwice | Txn::AbortedCommitIsDecided | Txn::RebaseIgnoresLock) => {
-            Some(LARGE)
-        }
+        Bug::Spill(Spill::RollbackMissesRuns | Spill::SpillDropsVersions)
+        | Bug::Txn(
+            Txn::ChunkIsAppliedTwice
+            | Txn::WriterIgnoresLock
+            | Txn::LockedTableIsRead
+            | Txn::RebaseIgnoresLock
+            | Txn::ReadsAreNotValidated
+            | Txn::SpanIsNotLocked
+            | Txn::StagedConflictIsIgnored
+            | Txn::ReplayKeepsItsAttempt
+            | Txn::DecisionIgnoresRecord
+            | Txn::RecordGoesBeforeIntents
+            | Txn::YoungerWaitsWithLocks
+            | Txn::ReplayKeepsLocksForEver
+            | Txn::ReplayReusesFilledStorage
+            | Txn::HoldIsReleasedFirst,
+        ) => Some(LARGE),
+        Bug::Spill(Spill::MergeSwapsTies) => Some(SPILLS),
+        Bug::Txn(Txn::ParentIsNotLocked) => Some(PARENTS),
+        Bug::Txn(Txn::ChunksAreReadInPresent | Txn::OldChunksStay) => Some(BLOBS),
         Bug::Exec(Exec::DeleteRemovesEntryOfOtherRow) => Some(DUPLICATES),
         Bug::Exec(Exec::WriterIgnoresPendingCheck) => Some(VALIDATIONS),
         Bug::Exec(Exec::ParentIgnoresPendingKey) => Some(VALIDATIONS),
         Bug::Exec(Exec::StatementSeesItsOwnWrites) => Some(TRANSFERS),
         Bug::Txn(Txn::SlotIsWrittenBlindly) => Some(GROUPS),
-        Bug::Txn(Txn::LoadReplacesRows) => Some(LOADS),
+        Bug::Txn(Txn::LoadReplacesRows | Txn::LoadMissesEarlierBatches) => Some(LOADS),
         Bug::Txn(
             Txn::SequenceIsWrittenBlindly
             | Txn::OvertakenPrefetchIsUsed
@@ -367,7 +435,8 @@ pub fn is_about_counters(seed: u64) -> bool {
 
 /// Returns the schedule that follows a run, if its mix has any. They take turns.
 pub fn schedule(seed: u64) -> Option<fn()> {
-    let all = [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES)];
+    let all =
+        [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES), (LARGE, staging::SCHEDULES)];
     let (_, schedules) = all.into_iter().find(|(kind, _)| mix(seed)[0] == *kind)?;
     Some(schedules[(seed / MIXES.len() as u64 % schedules.len() as u64) as usize])
 }
@@ -383,6 +452,7 @@ pub fn transaction(seed: u64, random: &mut StdRng) -> Vec<String> {
     for name in ["$a", "$b", "$c"] {
         text = text.replace(name, &random.random_range(0..4).to_string());
     }
+    text = text.replace("$x", &"x".repeat(5000));
     while text.contains("$s") {
         text = text.replacen("$s", &(random.random_range(1..1 << 40) * SERIES).to_string(), 1);
     }

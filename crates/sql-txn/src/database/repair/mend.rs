@@ -88,7 +88,7 @@ impl Database {
     /// Mends as many of these tables and enums as fit into one write, and returns their number. Any schema change may
     /// have written a descriptor since the repair began, so a table jumps each time.
     async fn mend_descriptors(&self, ids: &[Oid], survey: &Survey, jumps: bool) -> Result<usize> {
-        self.await_other_large_commit().await?;
+        self.await_large_commit().await?;
         let (limits, mut transaction) = (self.limits(), self.begin(&Budget::new(MEMORY)));
         transaction.confirm().await?;
         let (mut count, mut bytes) = (0, 0);

@@ -96,7 +96,7 @@ impl Database {
 
     async fn repair(&self, margin: Option<Margin>) -> Result<()> {
         // A large commit may have rows that it has not applied yet.
-        self.await_other_large_commit().await?;
+        self.await_large_commit().await?;
         let catalog = self.catalogs().present().await?;
         if margin.is_some() {
             self.catalogs().raise_barrier(catalog.version().saturating_add(LOST_VERSIONS)).await?;
@@ -107,14 +107,5 @@ impl Database {
             survey.read_tables(None, false).await?;
         }
         self.mend(&survey, margin).await
-    }
-
-    /// Waits for the large commit of another gateway. One of this gateway may be waiting for the counters itself.
-    async fn await_other_large_commit(&self) -> Result<()> {
-        match self.catalogs().present().await?.lock() {
-            Some(lock) if lock.gateway == self.gateway() => Err(conflict()),
-            Some(_) => self.await_large_commit().await,
-            None => Ok(()),
-        }
     }
 }

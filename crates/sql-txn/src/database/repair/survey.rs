@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sql_catalog::{Catalog, Column, ColumnDefault, ColumnId, Object, Sequence, Table, keys};
-use sql_types::row::{self, Cell};
+use sql_types::row::{self, Cell, Stub};
 use sql_types::{NoNames, Oid, Result, Scalar, Type, Value, key};
 
 use crate::database::{Database, Series, number_in};
@@ -96,7 +96,8 @@ impl Survey {
                     }
                     // The end of a load's storages is not one of them.
                     let is_load = prefix == keys::LOADS;
-                    ids = ids.max(named.into_iter().max().map(|id| id.saturating_sub(is_load.into())));
+                    let highest = named.into_iter().map(keys::storage_of_rows).max();
+                    ids = ids.max(highest.map(|id| id.saturating_sub(is_load.into())));
                 }
                 rest = page.rest;
             }
@@ -108,18 +109,21 @@ impl Survey {
                 continue;
             };
             let prefix = keys::storage_prefix(table, storage);
+            let rows = keys::storage_of_rows(storage);
             let is_owned = self.catalog.table(table).is_ok_and(|table| {
-                table.storages().any(|own| own == storage)
-                    || table.builds.iter().any(|build| build.storages.contains(&storage))
+                table.storages().any(|own| own == rows)
+                    || table.builds.iter().any(|build| build.storages.contains(&rows))
             });
             if !is_owned
                 && !doomed.contains(&prefix)
                 && !doomed.contains(&keys::table_prefix(table))
-                && !loads.iter().any(|(id, storages)| *id == table && storages.contains(&storage))
+                && !loads.iter().any(|(id, storages)| {
+                    *id == table && [storage, rows].iter().any(|it| storages.contains(it))
+                })
             {
                 self.orphans.push((table, storage));
             }
-            ids = ids.max(Some(table.max(storage)));
+            ids = ids.max(Some(table.max(rows)));
             rest.start = ::keys::prefix_end(&prefix).into();
         }
         self.highest_id = ids.map(i64::from);
@@ -204,7 +208,10 @@ impl Survey {
     }
 
     /// Looks at a row. `filled` has the ids of columns, each with that of a sequence which fills it.
-    fn see_row(&mut self, table: &Table, filled: &[(ColumnId, Oid)], stored: &[u8]) {
+    fn see_row(&mut self, table: &Table, filled: &[(ColumnId, Oid)], stored: &Bytes) {
+        // Numbers and single labels are too short to be out of line.
+        let stub = Stub::is_stub(stored).then(|| Stub::decode(stored).ok()).flatten();
+        let stored = stub.as_ref().map_or(stored, |stub| &stub.inline);
         // A damaged row has nothing to count, and must not keep all other tables from getting new rows.
         let _ = row::columns(stored, |id, cell| {
             let number = || cell.decode(Type::INT8, &NoNames)?.as_int();

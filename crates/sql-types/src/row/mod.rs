@@ -17,6 +17,10 @@
 //! | json, jsonb | its text |
 //! | array | the first subscript as the cell of an integer, then a cell for each element |
 //! | record | a cell for each field; it is never stored, and cannot be read |
+//!
+//! A row that is too large for the store is stored as a [`Stub`].
+
+mod stub;
 
 use std::sync::Arc;
 
@@ -25,6 +29,7 @@ use bytes::Bytes;
 use crate::datetime::{Date, Interval, Time, Timestamp};
 use crate::json::Json;
 use crate::{Array, Error, Names, Numeric, Oid, Result, Scalar, Type, Value};
+pub use stub::{Pointer, Stub};
 
 const FORMAT: u8 = 1;
 
@@ -178,10 +183,10 @@ pub(crate) fn write_varint(mut number: usize, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Reads a varint of up to 28 bits.
+/// Reads a varint of up to 35 bits.
 pub(crate) fn read_varint(bytes: &mut &[u8]) -> Option<usize> {
     let mut number = 0;
-    for shift in [0, 7, 14, 21] {
+    for shift in [0, 7, 14, 21, 28] {
         let byte = *bytes.split_off_first()?;
         number |= usize::from(byte & 0x7f) << shift;
         if byte < 0x80 {
