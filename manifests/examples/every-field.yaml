@@ -147,6 +147,9 @@ spec:
     resources:
       limits:
         memory: 1Gi
+    scratch:
+      size: 50Gi
+      storageClassName: local-ssd
 
   # etcd's API on port 2379, with keys of its own.
   etcd:

@@ -38,8 +38,12 @@ impl Maintainer<'_> {
         self.keep("apply Service", &self.caches.services, &gateways::service(cluster), contests).await?;
         self.keep("apply PodDisruptionBudget", &self.caches.budgets, &gateways::budget(cluster), contests)
             .await?;
-        let wanted = gateways::deployment(cluster, sql, self.live.kube.platform());
-        let deployment = match self.live.read::<Deployment>(&name).await? {
+        let live = self.live.read::<Deployment>(&name).await?;
+        // Gateways of this version need members of this version for their large transactions, so they are upgraded last.
+        let earlier = live.as_ref().filter(|_| cluster.runs_earlier_version()).and_then(gateways::image);
+        let image = earlier.unwrap_or(&cluster.spec.image);
+        let wanted = gateways::deployment(cluster, sql, image, self.live.kube.platform());
+        let deployment = match live {
             Some(live) if !self.live.owns(&live) => {
                 return Err(Error::NameTaken { what: described::<Deployment>(&name) });
             }

@@ -257,7 +257,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Large commits keep tables of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
+            Large commits keep rows of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
           runbook_url: RUNBOOK_URL#kvclustersqllocked
       - alert: KvClusterNeedsAttention
         expr: |

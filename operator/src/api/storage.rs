@@ -93,6 +93,6 @@ impl AccessMode {
     }
 }
 
-fn size(_: &mut SchemaGenerator) -> Schema {
+pub(super) fn size(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "string", "maxLength": 32 })
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment};
 use k8s_openapi::api::core::v1::{
-    Container, KeyToPath, Lifecycle, LifecycleHandler, PodSpec, PodTemplateSpec, Probe, Service, ServiceSpec,
-    SleepAction, TopologySpreadConstraint, Volume, VolumeMount,
+    Container, EmptyDirVolumeSource, EphemeralVolumeSource, KeyToPath, Lifecycle, LifecycleHandler,
+    PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate, PodSpec, PodTemplateSpec, Probe, Service,
+    ServiceSpec, SleepAction, TopologySpreadConstraint, Volume, VolumeMount, VolumeResourceRequirements,
 };
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -16,8 +17,8 @@ use tls::certificates::files;
 use super::affinity::{MACHINE, ZONE};
 use super::container::{port, probe, security};
 use super::names::{CLIENT_PORT, HTTP_PORT, SQL_PORT};
-use super::{Platform, annotations, labels, metadata, names, pod, resources, services};
-use crate::api::{KvCluster, Sql};
+use super::{Platform, annotations, labels, metadata, names, pod, quantity, resources, services};
+use crate::api::{KvCluster, Scratch, Sql};
 use crate::workers::hash;
 
 /// The entry with the password of the superuser.
@@ -25,6 +26,7 @@ pub const PASSWORD: &str = "password";
 const CONTAINER: &str = "kv-sql";
 const TLS_FOLDER: &str = "/etc/kv-sql/tls";
 const PASSWORD_FOLDER: &str = "/etc/kv-sql/admin";
+const SCRATCH_FOLDER: &str = "/var/lib/kv-sql/scratch";
 /// How long a gateway goes on accepting clients after it has left the Service, which not every machine knows at once.
 const LINGER_SECONDS: i64 = 5;
 /// How long open transactions then have.
@@ -76,7 +78,7 @@ pub fn budget(cluster: &KvCluster) -> PodDisruptionBudget {
 
 /// Returns the Deployment, which starts a new gateway before it stops an old one.
 #[must_use]
-pub fn deployment(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Deployment {
+pub fn deployment(cluster: &KvCluster, sql: &Sql, image: &str, platform: Platform) -> Deployment {
     let one_by_one = RollingUpdateDeployment {
         max_surge: Some(IntOrString::Int(1)),
         max_unavailable: Some(IntOrString::Int(0)),
@@ -88,7 +90,7 @@ pub fn deployment(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Deploym
             type_: Some("RollingUpdate".into()),
             rolling_update: Some(one_by_one),
         }),
-        template: template(cluster, sql, platform),
+        template: template(cluster, sql, image, platform),
         ..DeploymentSpec::default()
     };
     let noted = BTreeMap::from([(annotations::INPUTS.to_owned(), hash(&spec))]);
@@ -103,12 +105,13 @@ pub fn image(deployment: &Deployment) -> Option<&str> {
     containers.iter().find(|container| container.name == CONTAINER)?.image.as_deref()
 }
 
-fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSpec {
+fn template(cluster: &KvCluster, sql: &Sql, image: &str, platform: Platform) -> PodTemplateSpec {
     let password = KeyToPath { key: PASSWORD.into(), path: PASSWORD.into(), mode: None };
-    let volumes = vec![
+    let mut volumes = vec![
         Volume { name: "tls".into(), ..pod::secret(&names::gateway_secret(cluster), None) },
         Volume { name: "admin".into(), ..pod::secret(&names::gateways(cluster), Some(vec![password])) },
     ];
+    volumes.extend(scratch(cluster, sql).as_ref().map(scratch_volume));
     let spread = [MACHINE, ZONE].map(|key| TopologySpreadConstraint {
         max_skew: 1,
         topology_key: key.into(),
@@ -123,7 +126,7 @@ fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSp
     PodTemplateSpec {
         metadata: Some(ObjectMeta { labels: Some(all_labels), ..ObjectMeta::default() }),
         spec: Some(PodSpec {
-            containers: vec![container(cluster, sql, platform)],
+            containers: vec![container(cluster, sql, image, platform)],
             volumes: Some(volumes),
             topology_spread_constraints: Some(spread.into()),
             priority_class_name: cluster.spec.priority_class_name.clone(),
@@ -133,25 +136,52 @@ fn template(cluster: &KvCluster, sql: &Sql, platform: Platform) -> PodTemplateSp
     }
 }
 
-fn container(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Container {
+/// Returns the scratch space, unless the gateways are of an earlier version, which has no use for it.
+fn scratch(cluster: &KvCluster, sql: &Sql) -> Option<Scratch> {
+    (!cluster.runs_earlier_version()).then(|| sql.scratch.clone().unwrap_or_default())
+}
+
+fn scratch_volume(scratch: &Scratch) -> Volume {
+    let volume = Volume { name: "scratch".into(), ..Volume::default() };
+    if scratch.storage_class_name.is_none() {
+        return Volume {
+            empty_dir: Some(EmptyDirVolumeSource { size_limit: Some(scratch.size()), medium: None }),
+            ..volume
+        };
+    }
+    let requests = Some(BTreeMap::from([("storage".into(), scratch.size())]));
+    let spec = PersistentVolumeClaimSpec {
+        access_modes: Some(vec!["ReadWriteOnce".into()]),
+        storage_class_name: scratch.storage_class_name.clone(),
+        resources: Some(VolumeResourceRequirements { requests, limits: None }),
+        ..PersistentVolumeClaimSpec::default()
+    };
+    let volume_claim_template = Some(PersistentVolumeClaimTemplate { metadata: None, spec });
+    Volume { ephemeral: Some(EphemeralVolumeSource { volume_claim_template }), ..volume }
+}
+
+fn container(cluster: &KvCluster, sql: &Sql, image: &str, platform: Platform) -> Container {
     let mount = |(name, path): (&str, &str)| VolumeMount {
         name: name.into(),
         mount_path: path.into(),
         ..VolumeMount::default()
     };
+    let scratch = scratch(cluster, sql).map(|_| ("scratch", SCRATCH_FOLDER));
     let linger = LifecycleHandler {
         sleep: Some(SleepAction { seconds: LINGER_SECONDS }),
         ..LifecycleHandler::default()
     };
     Container {
         name: CONTAINER.into(),
-        image: Some(cluster.spec.image.clone()),
+        image: Some(image.into()),
         image_pull_policy: cluster.spec.image_pull_policy.map(|policy| policy.name().into()),
         command: Some(vec!["kv-sql".into()]),
         args: Some(arguments(cluster, sql, platform)),
         ports: Some(vec![port("sql", SQL_PORT), port("http", HTTP_PORT)]),
         resources: Some(resources::resources(sql.resources.as_ref())),
-        volume_mounts: Some([("tls", TLS_FOLDER), ("admin", PASSWORD_FOLDER)].map(mount).into()),
+        volume_mounts: Some(
+            [("tls", TLS_FOLDER), ("admin", PASSWORD_FOLDER)].into_iter().chain(scratch).map(mount).collect(),
+        ),
         liveness_probe: Some(Probe { failure_threshold: Some(6), ..probe("/livez", 10, 5) }),
         readiness_probe: Some(Probe { failure_threshold: Some(3), ..probe("/readyz", 2, 2) }),
         lifecycle: Some(Lifecycle { pre_stop: Some(linger), ..Lifecycle::default() }),
@@ -178,8 +208,15 @@ fn arguments(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Vec<String> 
         format!("--shutdown-timeout={SHUTDOWN_SECONDS}s"),
         format!("--admin-password-file={PASSWORD_FOLDER}/{PASSWORD}"),
     ];
+    // The rest is for the file system, and keeps the pod from being evicted.
+    let bytes = scratch(cluster, sql)
+        .and_then(|scratch| quantity::bytes(&scratch.size()))
+        .map(|bytes| bytes / 10 * 9);
+    let scratch =
+        bytes.map(|bytes| [format!("--scratch-dir={SCRATCH_FOLDER}"), format!("--scratch-bytes={bytes}")]);
     fixed
         .into_iter()
         .chain(files.into_iter().map(|(flag, file)| format!("--{flag}-file={TLS_FOLDER}/{file}")))
+        .chain(scratch.into_iter().flatten())
         .collect()
 }

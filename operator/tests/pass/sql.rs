@@ -31,6 +31,32 @@ async fn gateways_get_the_labels_of_pods() {
 }
 
 #[tokio::test]
+async fn gateways_are_upgraded_after_the_members_and_then_get_scratch_space() {
+    let (world, node) = one_member(json!({ "sql": {} })).await;
+    let pod = async || {
+        pass(&world).await;
+        pass(&world).await;
+        world.api.get(DEPLOYMENT).unwrap()["spec"]["template"]["spec"].take()
+    };
+    node.change(|status| status.version = "0.2.0".to_owned());
+    let earlier = pod().await;
+    assert!(!earlier.to_string().contains("scratch"), "version 0.2.0 would refuse the flags");
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["image"] = json!("kv-node:next"));
+    assert_eq!(pod().await, earlier);
+
+    node.change(|status| status.version = "0.3.0".to_owned());
+    let upgraded = pod().await;
+    assert_eq!(upgraded["containers"][0]["image"], "kv-node:next");
+    assert_eq!(upgraded["volumes"][2]["emptyDir"]["sizeLimit"], "10Gi");
+    assert!(upgraded["containers"][0]["args"].to_string().contains("--scratch-bytes=9663676416"));
+
+    let scratch = json!({ "size": "50Gi", "storageClassName": "fast" });
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["sql"]["scratch"] = scratch);
+    let claim = pod().await["volumes"][2]["ephemeral"]["volumeClaimTemplate"]["spec"].take();
+    assert_eq!([&claim["storageClassName"], &claim["resources"]["requests"]["storage"]], ["fast", "50Gi"]);
+}
+
+#[tokio::test]
 async fn the_uri_verifies_the_server_and_binds_the_channel_once_all_gateways_can() {
     let (world, node) = one_member(json!({ "sql": {} })).await;
     let parameters = async || {
