@@ -2318,7 +2318,7 @@ spec:
             severity: warning
           annotations:
             summary: >-
-              Large commits keep tables of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
+              Large commits keep rows of KvCluster {{ $labels.namespace }}/{{ $labels.kvcluster }} locked
             runbook_url: https://example.org/runbooks#kvclustersqllocked
         - alert: KvClusterNeedsAttention
           expr: |

@@ -1207,6 +1207,20 @@ spec:
                     x-kubernetes-validations:
                     - message: the memory limit of a gateway must be at least 192Mi
                       rule: '!has(self.limits) || !(''memory'' in self.limits) || quantity(string(self.limits[''memory''])).compareTo(quantity(''192Mi'')) >= 0'
+                  scratch:
+                    description: Disk space of each gateway for sorts, joins and writes that do not fit into its memory. It is deleted with the pod.
+                    properties:
+                      size:
+                        description: 'Size of the space, as in `50Gi`. Statements that need more than nine tenths of it fail. Default: `10Gi`.'
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - message: sql.scratch.size must be a whole number followed by Mi, Gi or Ti, as in 50Gi
+                          rule: self.matches('^[1-9][0-9]*(Mi|Gi|Ti)$')
+                      storageClassName:
+                        description: 'Storage class of an ephemeral volume for the space. Default: the space is on the disk of the pod''s machine.'
+                        type: string
+                    type: object
                 type: object
               storage:
                 description: The volume of each member.

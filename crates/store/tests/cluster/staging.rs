@@ -459,8 +459,13 @@ fn a_full_disk_takes_only_the_stages_that_free_space() {
         let Request::Write(open) = put_with_ttl("r", 60_000) else { unreachable!() };
         let freeing = |write| Request::Write(Write { frees_space: true, ..write });
         let owner = LockOwner { record: bytes("r"), opened: written(world.routed(freeing(open)).unwrap()) };
-        let refused = world.stage(puts(&owner, &["a"], "new"));
-        assert!(matches!(refused, Err(RequestError::DiskReserve { .. })), "{refused:?}");
+        let lock = one(&owner, "a", Check::None, Intent::Lock(Mode::Share));
+        for stage in [puts(&owner, &["a"], "new"), lock, spans(&owner, &[span("a", "b")])] {
+            let refused = world.stage(stage);
+            assert!(matches!(refused, Err(RequestError::DiskReserve { .. })), "{refused:?}");
+        }
+        let Request::Write(old) = put("b", "old") else { unreachable!() };
+        written(world.routed(freeing(old)).unwrap());
         world.stage(one(&owner, "b", Check::None, Intent::Delete)).unwrap();
         world.stage(Stage { frees_space: true, ..puts(&owner, &["k"], "new") }).unwrap();
         let Request::Write(decision) = decision(&owner, 1) else { unreachable!() };
@@ -468,6 +473,26 @@ fn a_full_disk_takes_only_the_stages_that_free_space() {
         world.resolve_all(&owner);
         assert_eq!(world.read("k").unwrap(), "new");
     });
+}
+
+#[test]
+fn only_the_oldest_owner_may_add_spans_to_a_range_that_has_too_many() {
+    let mut world = World::split_at(SPLITS);
+    let owners = Vec::from_iter(numbers("r", 6).iter().map(|record| world.open_owner(record)));
+    // Each call locks 3 MB of bounds.
+    let wide = |call: usize| {
+        let bound = |number: usize, fill: &str| format!("a{call}{number:03}{}", fill.repeat(3_000));
+        Vec::from_iter((0..500).map(|number| span(&bound(number, "0"), &bound(number, "1"))))
+    };
+    for (call, owner) in
+        owners.iter().map(|owner| (0, owner)).chain(owners[1..].iter().map(|owner| (1, owner)))
+    {
+        world.stage(spans(owner, &wide(call))).unwrap();
+    }
+    world.stage(spans(&owners[0], &wide(1))).unwrap();
+    let refused = world.stage(spans(&owners[1], &[span("b", "c")]));
+    assert!(matches!(refused, Err(RequestError::Busy { .. })), "{refused:?}");
+    world.stage(spans(&owners[0], &[span("b", "c")])).unwrap();
 }
 
 #[test]
