@@ -246,6 +246,7 @@ impl Store for ClusterStore {
         &self,
         Stage { owner, attempt, since, frees_space, locks }: Stage,
     ) -> BoxFuture<'_, Result<Staged>> {
+        let key_count = if let Locks::Keys(keys) = &locks { keys.len() } else { 0 };
         let locks = match locks {
             Locks::Keys(keys) => kvcluster::Locks::Keys(keys.into_iter().map(to_staged_key).collect()),
             Locks::Spans(spans) => {
@@ -260,6 +261,9 @@ impl Store for ClusterStore {
                     Ok(Staged::Done { timestamp, has_conflict })
                 }
                 Err(kvcluster::Error::LockedBy { owner }) => Ok(Staged::Locked(from_owner(owner))),
+                Err(kvcluster::Error::TooLarge { size, limit, .. }) if size == key_count as u64 => {
+                    self.learn_limit(limit, key_count).and(Err(conflict()))
+                }
                 Err(error) => Err(sql_error(error)),
             }
         })

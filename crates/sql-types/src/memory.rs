@@ -78,7 +78,8 @@ impl Budget {
     /// Returns whether so many bytes are free beyond the quarter that is left to those who cannot spill.
     fn has_spare(&self, bytes: usize) -> bool {
         self.used().saturating_add(bytes) <= self.0.limit / 4 * 3
-            && self.0.parent.iter().chain(&self.0.idle).all(|other| other.has_spare(bytes))
+            && self.0.parent.iter().all(|parent| parent.has_spare(bytes))
+            && self.0.idle.iter().all(|idle| idle.has_spare(self.used().saturating_add(bytes)))
     }
 
     /// Takes bytes for somebody who already `holds` some.

@@ -41,12 +41,13 @@ async fn gateways_are_upgraded_after_the_members_and_then_get_scratch_space() {
     node.change(|status| status.version = "0.2.0".to_owned());
     let earlier = pod().await;
     assert!(!earlier.to_string().contains("scratch"), "version 0.2.0 would refuse the flags");
-    edit(&world, CLUSTER, |cluster| cluster["spec"]["image"] = json!("kv-node:next"));
-    assert_eq!(pod().await, earlier);
+    let image = "/spec/template/spec/containers/0/image";
+    edit(&world, DEPLOYMENT, |deployment| *deployment.pointer_mut(image).unwrap() = json!("kv-node:earlier"));
+    assert_eq!(pod().await["containers"][0]["image"], "kv-node:earlier");
 
     node.change(|status| status.version = "0.3.0".to_owned());
     let upgraded = pod().await;
-    assert_eq!(upgraded["containers"][0]["image"], "kv-node:next");
+    assert_eq!(upgraded["containers"][0]["image"], world.api.get(CLUSTER).unwrap()["spec"]["image"]);
     assert_eq!(upgraded["volumes"][2]["emptyDir"]["sizeLimit"], "10Gi");
     assert!(upgraded["containers"][0]["args"].to_string().contains("--scratch-bytes=9663676416"));
 

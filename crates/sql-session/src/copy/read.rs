@@ -189,6 +189,9 @@ fn bytes(data: &Option<Arc<Data>>) -> &[u8] {
 
 /// Returns whether more binary data could change what the next row is.
 fn lacks_bytes(mut rest: &[u8], has_header: bool) -> bool {
+    if has_header && rest.len() < SIGNATURE.len() {
+        return true;
+    }
     let mut skip_row = || {
         if has_header {
             skip_binary_header(&mut rest)?;

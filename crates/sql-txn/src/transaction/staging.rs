@@ -156,6 +156,7 @@ impl Transaction {
                 priority,
                 stage,
             };
+            let operations = self.database.limits().operations;
             let result = self.stage_all(&stager, &spans).await;
             let record =
                 &self.staging.insert(Staging { record, attempts: attempts + 1, is_replaying: false }).record;
@@ -165,6 +166,13 @@ impl Transaction {
                     let change =
                         (record.owner.record.clone(), Some(record.committed(attempt, changed.spans())));
                     return Ok(Decision { condition, change });
+                }
+                // The gateway has just learned that the nodes allow less, so the next attempt fits.
+                Err(Stop::Fails(error))
+                    if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED
+                        && self.database.limits().operations < operations =>
+                {
+                    return Err(conflict());
                 }
                 Err(Stop::Fails(error)) => return Err(before_decision(error)),
                 Err(Stop::Yields(older)) => {
