@@ -11,6 +11,8 @@ const CHECKS: [Check; 3] = [Check::Unchanged, Check::Exists, Check::Absent];
 /// The value that stands for each of those.
 static CODES: [u8; 3] = [0, 1, 2];
 
+type Checks = Vec<(Bytes, Check)>;
+
 pub(super) struct Expected(Tree);
 
 fn decode(value: Option<Bytes>) -> Result<Check> {
@@ -40,14 +42,14 @@ impl Expected {
     }
 
     /// Returns the first `most` keys of a span, and the key after them, if there is one.
-    pub fn page(&mut self, span: &Span, most: usize) -> Result<(Vec<(Bytes, Check)>, Option<Bytes>)> {
+    pub fn page(&mut self, span: &Span, most: usize) -> Result<(Checks, Option<Bytes>)> {
         let page = self.0.page(&span.start[..]..&span.end[..], false, 0, most)?;
         let checks = page.changes.into_iter().map(|(key, value)| Ok((key, decode(value)?)));
         Ok((checks.collect::<Result<_>>()?, page.next))
     }
 
     /// Returns all keys of a span, of which there must be few enough for memory.
-    pub fn all_in(&mut self, mut span: Span) -> Result<Vec<(Bytes, Check)>> {
+    pub fn all_in(&mut self, mut span: Span) -> Result<Checks> {
         let mut all = Vec::new();
         loop {
             let (page, next) = self.page(&span, usize::MAX)?;

@@ -36,6 +36,9 @@ impl Pointer {
     }
 }
 
+/// A pointer, and the offset in a row at which its value goes.
+type Place = (Pointer, usize);
+
 /// A row without its largest values.
 pub struct Stub {
     /// Those values, in the order of their columns in the row.
@@ -106,7 +109,7 @@ impl Stub {
 
     /// Returns the row in format 1 with room for the values of some pointers, and where each of them goes. The columns of
     /// the other pointers are NULL.
-    pub fn with_room_for(&self, pointers: &[Pointer]) -> Result<(Vec<u8>, Vec<(Pointer, usize)>)> {
+    pub fn with_room_for(&self, pointers: &[Pointer]) -> Result<(Vec<u8>, Vec<Place>)> {
         let length = self.inline.len()
             + pointers.iter().map(|pointer| pointer.length + size_of::<u64>()).sum::<usize>();
         let (mut row, mut places) = (Vec::with_capacity(length), Vec::new());
