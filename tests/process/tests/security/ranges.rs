@@ -137,6 +137,8 @@ async fn a_stranded_lock_only_names_its_key_to_callers_who_may_read_it() {
     }
     let ranges = site.cluster.place_one_range_on_each_node().await;
     let [coordinator, locked, slow] = [0, 1, 2].map(|at| ranges[at].voters[0]);
+    // A write needs a timestamp before it locks anything, so the oracle must not be on the node that is stopped.
+    crate::faults::lead(&site.cluster, locked).await;
 
     let put = |key: &'static str| operation::Kind::Put(PutOperation { key: key.into(), value: "v".into() });
     let write = |keys: [_; 3]| WriteRequest {
