@@ -156,8 +156,7 @@ impl Store for ClusterStore {
         Box::pin(async move { Ok(self.page(scan, span, false, None).await?.0) })
     }
 
-    /// The client library always asks for the values.
-    fn changes(&self, span: Span, after: u64, until: u64, _: bool) -> BoxFuture<'_, Result<ChangesPage>> {
+    fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>> {
         Box::pin(async move {
             let page = self.client.changes(span.start, span.end, after, until).await.map_err(sql_error)?;
             self.catalog_guard.check()?;

@@ -38,15 +38,9 @@ pub trait Store: Send + Sync {
         Box::pin(async move { Ok(self.scan(span, false, limit, None).await?.0) })
     }
 
-    /// Reads one page of the changes to the keys of a span that lie above `after` and up to `until`. With `keys_only`, their
-    /// values may be left out. It fails with a conflict if `after` is too old.
-    fn changes(
-        &self,
-        span: Span,
-        after: u64,
-        until: u64,
-        keys_only: bool,
-    ) -> BoxFuture<'_, Result<ChangesPage>>;
+    /// Reads one page of the changes to the keys of a span that lie above `after` and up to `until`.
+    /// It fails with a conflict if `after` is too old.
+    fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>>;
 
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
     ///
@@ -166,7 +160,6 @@ impl dyn Store + '_ {
         span: Span,
         after: u64,
         until: u64,
-        keys_only: bool,
         mut take: impl FnMut(Event) -> Result<ControlFlow<()>>,
     ) -> Result<ControlFlow<()>> {
         // The spans that are not closed yet, each with the timestamp up to which it has been read.
@@ -175,8 +168,7 @@ impl dyn Store + '_ {
             if after >= until || span.start >= span.end {
                 continue;
             }
-            let ChangesPage { events, closed, resume } =
-                self.changes(span.clone(), after, until, keys_only).await?;
+            let ChangesPage { events, closed, resume } = self.changes(span.clone(), after, until).await?;
             for event in events {
                 if take(event)?.is_break() {
                     return Ok(ControlFlow::Break(()));

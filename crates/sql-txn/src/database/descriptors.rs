@@ -62,7 +62,7 @@ async fn go_forward(store: &dyn Store, catalog: &mut Catalog, since: u64, later:
         left -= 1;
         Ok(if left == 0 { Break(()) } else { Continue(()) })
     };
-    Ok(store.each_change(Span::prefix(keys::DESCRIPTORS), since, later, false, take).await?.is_continue())
+    Ok(store.each_change(Span::prefix(keys::DESCRIPTORS), since, later, take).await?.is_continue())
 }
 
 /// Undoes the changes after an earlier timestamp. Returns false if there are so many that reading all is cheaper.
@@ -73,7 +73,7 @@ async fn go_back(store: &dyn Store, catalog: &mut Catalog, since: u64, earlier: 
         left -= 1;
         Ok(if left == 0 { Break(()) } else { Continue(()) })
     };
-    if store.each_change(Span::prefix(keys::DESCRIPTORS), earlier, since, true, take).await?.is_break() {
+    if store.each_change(Span::prefix(keys::DESCRIPTORS), earlier, since, take).await?.is_break() {
         return Ok(false);
     }
     let get = |key: Bytes| store.get(key.clone(), Some(earlier)).map_ok(move |read| (key, read.value));

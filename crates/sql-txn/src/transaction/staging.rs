@@ -329,7 +329,7 @@ impl Stager {
 
     async fn validate(&self, span: Span, until: u64) -> Result<()> {
         let (store, since) = (self.database.store(), self.stage.since);
-        let first = || store.each_change(span.clone(), since, until, true, |_| Ok(ControlFlow::Break(())));
+        let first = || store.each_change(span.clone(), since, until, |_| Ok(ControlFlow::Break(())));
         if self.persist(first).await?.is_break() { Err(conflict()) } else { Ok(()) }
     }
 

@@ -77,14 +77,8 @@ impl Store for Counting {
         })
     }
 
-    fn changes(
-        &self,
-        span: Span,
-        after: u64,
-        until: u64,
-        keys_only: bool,
-    ) -> BoxFuture<'_, Result<ChangesPage>> {
-        self.link.changes(span, after, until, keys_only)
+    fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>> {
+        self.link.changes(span, after, until)
     }
 
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {

@@ -392,13 +392,7 @@ impl Store for Link {
     }
 
     /// With faults, a page may be closed at any timestamp, even at `after`, and may end at any key.
-    fn changes(
-        &self,
-        span: Span,
-        after: u64,
-        until: u64,
-        keys_only: bool,
-    ) -> BoxFuture<'_, Result<ChangesPage>> {
+    fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>> {
         let (ends_early, resumes) = (self.cluster.fault(0.3), self.cluster.fault(0.3));
         Box::pin(self.read(Some(after), move |state, _| {
             assert!(after < until && until <= state.data.latest, "changes are asked for in the future");
@@ -407,9 +401,8 @@ impl Store for Link {
             let resume = keys.choose(&mut state.random).map(|(key, _)| key.clone());
             let resume = resume.filter(|key| *key > span.start);
             let page = Span { end: resume.clone().unwrap_or(span.end), start: span.start };
-            let mut events = state.data.changes(&page, after, closed);
-            for event in &mut events {
-                event.value.iter_mut().filter(|_| keys_only).for_each(Bytes::clear);
+            let events = state.data.changes(&page, after, closed);
+            for event in &events {
                 state.count_read(&event.key, event.value.as_ref());
             }
             ChangesPage { events, closed, resume }
