@@ -144,6 +144,10 @@ spec:
   sql:
     replicas: 2
     passwordSecret: orders-own-password
+    databases:
+      - name: shop
+        owner: shop_app
+        passwordSecret: shop-own-password
     resources:
       limits:
         memory: 1Gi

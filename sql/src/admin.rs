@@ -1,24 +1,17 @@
 //! Gives the first superuser the password in a file.
-//!
-//! Each content of the file is applied once, by whichever gateway sees it first. So neither a restart nor a gateway that
-//! still has an older file undoes `ALTER ROLE`, `DROP ROLE` or a newer file.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use scram::Verifier;
-use sql_catalog::{FilePasswords, Object, Role, keys};
-use sql_txn::{Database, Mark, Transaction};
+use sql_catalog::{Object, Role, keys};
+use sql_txn::{Database, Transaction};
 use sql_types::{Budget, Error, Result, SqlState, bail};
 
 use crate::failure::Failure;
+use crate::file_passwords::{self, Change, fits};
 
 const NAME: &str = "admin";
-/// How often a change is tried while other schema changes come first.
-const TRIES: u32 = 5;
-/// How many contents of the file are remembered.
-const REMEMBERED: usize = 32;
 
 pub struct Admin {
     file: PathBuf,
@@ -42,34 +35,12 @@ impl Admin {
     async fn try_update(&mut self, database: &Database, budget: &Budget) -> Result<()> {
         let password =
             read(&self.file).map_err(|error| Error::new(SqlState::SYSTEM_ERROR, error.to_string()))?;
-        for _ in (0..TRIES).take_while(|_| self.seen.as_ref() != Some(&password)) {
-            match self.apply(&password, &mut database.begin(budget)).await {
-                Err(error) if error.state.is_conflict() => database.refresh().await.map(drop)?,
-                result => return result.map(|()| self.seen = Some(password)),
-            }
+        if self.seen.as_ref() != Some(&password) {
+            file_passwords::commit(database, budget, &NewContent { admin: self, password: &password })
+                .await?;
+            self.seen = Some(password);
         }
         Ok(())
-    }
-
-    async fn apply(&self, password: &str, transaction: &mut Transaction) -> Result<()> {
-        let stored = transaction.get(keys::FILE_PASSWORDS.into(), Mark::LATEST).await?;
-        let mut verifiers =
-            stored.as_deref().map(FilePasswords::decode).transpose()?.unwrap_or_default().verifiers;
-        if let Some(position) = verifiers.iter().position(|verifier| fits(verifier, password)) {
-            // Only a gateway that has seen the latest password in its own file can tell that the file was changed back.
-            if !self.seen.as_ref().is_some_and(|seen| fits(&verifiers[0], seen)) {
-                self.explain_if_unused(password, transaction);
-                return Ok(());
-            }
-            verifiers.remove(position);
-        }
-        let verifier = Verifier::new(password, rand::random()).to_string();
-        let role = Role { verifier: Some(verifier.clone()), ..role(transaction).await? };
-        transaction.put_object(Object::Role(Arc::new(role)))?;
-        verifiers.insert(0, verifier);
-        verifiers.truncate(REMEMBERED);
-        transaction.put_file_passwords(&FilePasswords { verifiers })?;
-        transaction.commit().await
     }
 
     fn explain_if_unused(&self, password: &str, transaction: &Transaction) {
@@ -84,8 +55,22 @@ impl Admin {
     }
 }
 
-fn fits(verifier: &str, password: &str) -> bool {
-    Verifier::parse(verifier).is_some_and(|verifier| verifier.is_of(password))
+struct NewContent<'a> {
+    admin: &'a Admin,
+    password: &'a str,
+}
+
+impl Change for NewContent<'_> {
+    async fn apply(&self, transaction: &mut Transaction) -> Result<()> {
+        let (key, seen) = (keys::FILE_PASSWORDS.into(), self.admin.seen.as_deref());
+        let verifier = file_passwords::take_if_new(key, self.password, seen, transaction).await?;
+        if verifier.is_none() {
+            self.admin.explain_if_unused(self.password, transaction);
+            return Ok(());
+        }
+        let role = Role { verifier, ..role(transaction).await? };
+        transaction.put_object(Object::Role(Arc::new(role)))
+    }
 }
 
 /// Editors end the file with a line break, and some on Windows write a byte order mark or UTF-16.

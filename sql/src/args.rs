@@ -16,13 +16,13 @@ const LEAST_MEMORY: usize = 64 << 20;
 
 const EXAMPLES: &str = "\
 Examples:
-  kv-sql                                    serve the cluster of `kv-node dev`; connect with `psql -h 127.0.0.1`
+  kv-sql                                    serve the cluster of `kv-node dev`; connect with `psql -h 127.0.0.1 postgres`
   kv-sql --listen 127.0.0.1:5433            use another port
   kv-sql --endpoints kv-1:7400,kv-2:7400    serve another cluster
 
 Without --server-cert-file, kv-sql listens only on loopback and asks only for the passwords that are set. Until the first
-role is created, any user is then a superuser. With --server-cert-file, clients need TLS, and a role with a password. Any
-database name leads to the same tables.
+role is created, any user is then a superuser. With --server-cert-file, clients need TLS, and a role with a password.
+The first database is called postgres.
 
 Exit codes:
   0     stopped by SIGTERM or SIGINT
@@ -46,6 +46,9 @@ pub struct Args {
     /// Create the superuser "admin" with the password in this file, and set the password again when the file changes
     #[arg(long, value_name = "FILE", env = "KV_SQL_ADMIN_PASSWORD_FILE", value_hint = ValueHint::FilePath)]
     pub admin_password_file: Option<PathBuf>,
+    /// Create the databases in this file, which has a line "DATABASE OWNER PASSWORD" for each, and follow its changes
+    #[arg(long, value_name = "FILE", env = "KV_SQL_DATABASES_FILE", value_hint = ValueHint::FilePath)]
+    pub databases_file: Option<PathBuf>,
     /// Let the superuser "postgres" in without a password although another superuser has one, to replace a lost password
     #[arg(long, env = "KV_SQL_TRUST_POSTGRES", value_parser = BoolishValueParser::new(), conflicts_with = "server_cert_file")]
     pub trust_postgres: bool,

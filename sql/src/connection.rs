@@ -13,6 +13,7 @@ use sql_types::{Budget, Error, Reservation, Result, SqlState, error};
 use sql_wire::{Greeting, Kind, Request, Response, Startup};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::authentication::authenticate;
@@ -43,6 +44,8 @@ pub struct Shared {
     pub budget: Budget,
     pub registry: Registry,
     pub metrics: Arc<Metrics>,
+    /// Limits the cancel requests that are being passed on. Anybody can send one, and each takes writes to the cluster.
+    pub forwarding: Semaphore,
     /// The runtime of the sessions.
     pub workers: Handle,
 }
@@ -67,8 +70,23 @@ pub async fn serve(socket: TcpStream, shared: Arc<Shared>) {
         Ok(Greeting::Start(startup)) => {
             drop(shared.workers.spawn(run_session(socket, startup, shared.clone())).await)
         }
-        Ok(Greeting::Cancel { process_id, secret }) => shared.registry.cancel(process_id, secret),
+        Ok(Greeting::Cancel { process_id, secret }) => {
+            // A client takes the end of this connection as the sign that its request has arrived.
+            if !shared.gateway.cancel_here(process_id, secret) {
+                drop(shared.workers.spawn(forward_cancel(process_id, secret, shared.clone())).await);
+            }
+        }
         Err(error) => say_why(&socket, &error),
+    }
+}
+
+async fn forward_cancel(process_id: i32, secret: i32, shared: Arc<Shared>) {
+    let forward = async {
+        let _turn = shared.forwarding.acquire().await;
+        shared.gateway.cancel(process_id, secret).await
+    };
+    if let Ok(Err(error)) = timeout(STARTUP_TIME, forward).await {
+        tracing::debug!(%error, "cannot pass a cancel request on");
     }
 }
 
@@ -108,19 +126,23 @@ async fn admit<'a>(
     shared: &'a Shared,
 ) -> Result<(Seat<'a>, Login, Reservation)> {
     socket.send(&startup.negotiation()).await?;
-    let role =
-        timeout(STARTUP_TIME, authenticate(startup.user()?, socket, shared)).await.map_err(|_| {
-            error!(CANNOT_CONNECT_NOW, "the login has taken too long")
-                .with_hint("kvctl status shows whether the cluster is available.")
-        })??;
-    let (seat, mut memory) = (shared.registry.admit()?, shared.budget.reserve());
+    let identify = async {
+        let role = authenticate(startup.user()?, socket, shared).await?;
+        let database = shared.database.latest_catalog().admit(role.id, startup.database()?)?;
+        Ok::<_, Error>((role, database, shared.gateway.new_process_id().await?))
+    };
+    let (role, database, process_id) = timeout(STARTUP_TIME, identify).await.map_err(|_| {
+        error!(CANNOT_CONNECT_NOW, "the login has taken too long")
+            .with_hint("kvctl status shows whether the cluster is available.")
+    })??;
+    let (seat, mut memory) = (shared.registry.admit(process_id)?, shared.budget.reserve());
     memory.grow(SESSION_BYTES).map_err(|_| {
         error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already").with_hint(
             "The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.",
         )
     })?;
-    socket.send(&handshake::welcome(&seat)).await?;
-    let login = handshake::login(startup, &role, socket, seat.process_id)?;
+    let login = handshake::login(startup, &role, database, socket, process_id)?;
+    socket.send(&handshake::welcome(&login)).await?;
     Ok((seat, login, memory))
 }
 
@@ -157,7 +179,8 @@ async fn converse(
     }
 }
 
-/// Waits for the next message, unless the gateway stops or the client is silent for too long.
+/// Waits for the next message, unless the gateway stops or the client is silent for too long. Meanwhile it sends
+/// notifications.
 async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> Result<Incoming> {
     let must_end = if session.is_idle() { &signals.is_draining } else { &signals.is_stopping };
     let stopped = poll_fn(|context| {
@@ -178,6 +201,7 @@ async fn next(session: &mut Session, reader: &mut Reader, signals: &Signals) -> 
         biased;
         error = stopped => Err(error),
         incoming = incoming => incoming,
+        error = session.send_notifications() => Err(error),
     }
 }
 

@@ -27,6 +27,8 @@ pub enum Failure {
     Certificate(#[from] tls::Error),
     #[error("cannot read the password in {}: {}", .0.display(), .1)]
     Password(PathBuf, io::Error),
+    #[error("cannot read the databases in {}: {}", .0.display(), .1)]
+    Databases(PathBuf, io::Error),
     #[error("cannot create a scratch file in {}: {}. Name a folder that kv-sql may write to with --scratch-dir", .0.display(), .1)]
     Scratch(PathBuf, io::Error),
     #[error("cannot listen on {0}: {1}")]

@@ -2,13 +2,12 @@
 
 use sql_catalog::Role;
 use sql_session::Login;
-use sql_types::{Result, error};
+use sql_types::{Oid, Result, error};
 use sql_wire::{Encryption, Greeting, Response, Startup, packet_body_bytes};
 use tls::{Acceptor, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::registry::Seat;
 use crate::socket::{Socket, disconnected};
 
 /// Turns TLS on if the client asks for it and there are certificates, and reads the first message.
@@ -57,22 +56,30 @@ pub async fn packet(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>> {
 }
 
 /// Returns who a client says it is, and the settings that it asks for.
-pub fn login(startup: &Startup, role: &Role, socket: &Socket, process_id: i32) -> Result<Login> {
+pub fn login(
+    startup: &Startup,
+    role: &Role,
+    database: Oid,
+    socket: &Socket,
+    process_id: i32,
+) -> Result<Login> {
     Ok(Login {
         user: startup.user()?.to_owned(),
         role: role.id,
         is_superuser: role.is_superuser,
         is_encrypted: socket.is_encrypted(),
-        database: startup.database()?.to_owned(),
+        database,
         settings: startup.settings()?,
         process_id,
+        secret: Some(rand::random()),
         seed: rand::random(),
     })
 }
 
 /// Returns the messages that tell a client that it is admitted.
-pub fn welcome(seat: &Seat<'_>) -> Vec<u8> {
+pub fn welcome(login: &Login) -> Vec<u8> {
     let mut messages = Response::AuthenticationOk.to_vec();
-    Response::BackendKeyData { process_id: seat.process_id, secret: seat.secret }.encode(&mut messages);
+    Response::BackendKeyData { process_id: login.process_id, secret: login.secret.unwrap_or_default() }
+        .encode(&mut messages);
     messages
 }

@@ -1,7 +1,6 @@
-//! The sessions of the gateway, for those who want to stop them.
+//! The sessions of the gateway, so that it can count them and stop them.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
@@ -41,8 +40,8 @@ pub fn shutdown() -> Error {
 
 #[derive(Default)]
 struct Sessions {
-    /// The secret and the signals of each, by its process id.
-    by_id: HashMap<i32, (i32, Arc<Signals>)>,
+    /// The signals of each, by its process id.
+    by_id: HashMap<i32, Arc<Signals>>,
     is_closed: bool,
 }
 
@@ -54,9 +53,7 @@ pub struct Registry {
 /// The place of a session, which is given up when this is dropped.
 pub struct Seat<'a> {
     registry: &'a Registry,
-    pub process_id: i32,
-    /// What a cancel request must know.
-    pub secret: i32,
+    process_id: i32,
     pub signals: Arc<Signals>,
 }
 
@@ -65,7 +62,7 @@ impl Registry {
         Self { sessions: Mutex::default(), limit }
     }
 
-    pub fn admit(&self) -> Result<Seat<'_>> {
+    pub fn admit(&self, process_id: i32) -> Result<Seat<'_>> {
         let mut sessions = lock(&self.sessions);
         if sessions.is_closed {
             bail!(CANNOT_CONNECT_NOW, "the database system is shutting down");
@@ -76,31 +73,15 @@ impl Registry {
                 self.limit
             )));
         }
-        let (secret, signals) = (rand::random(), Arc::<Signals>::default());
-        loop {
-            // Random ids also tell the sessions of different gateways apart.
-            let process_id = rand::random_range(1..=i32::MAX);
-            if let Entry::Vacant(entry) = sessions.by_id.entry(process_id) {
-                entry.insert((secret, signals.clone()));
-                return Ok(Seat { registry: self, process_id, secret, signals });
-            }
-        }
-    }
-
-    /// Cancels the statement of a session, if the secret is right.
-    pub fn cancel(&self, process_id: i32, secret: i32) {
-        if let Some((_, signals)) =
-            lock(&self.sessions).by_id.get(&process_id).filter(|(own, _)| *own == secret)
-        {
-            signals.is_canceled.store(true, SeqCst);
-            signals.waker.wake();
-        }
+        let signals = Arc::<Signals>::default();
+        sessions.by_id.insert(process_id, signals.clone());
+        Ok(Seat { registry: self, process_id, signals })
     }
 
     pub fn enter(&self, phase: Phase) {
         let mut sessions = lock(&self.sessions);
         sessions.is_closed = true;
-        for (_, signals) in sessions.by_id.values() {
+        for signals in sessions.by_id.values() {
             signals.is_draining.store(true, SeqCst);
             signals.is_stopping.store(phase == Phase::Stopping, SeqCst);
             signals.waker.wake();

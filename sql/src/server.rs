@@ -13,12 +13,14 @@ use sql_types::{Budget, Value};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::admin::Admin;
 use crate::args::Args;
 use crate::connection::{self, Shared};
+use crate::databases::Databases;
 use crate::failure::Failure;
 use crate::metrics::{self, Metrics};
 use crate::registry::{Phase, Registry};
@@ -31,12 +33,16 @@ const SPARE_SOCKETS: usize = 256;
 const BACKLOG: u32 = 4096;
 /// How long to wait after `accept` has failed, which it does when there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How often the temporary schemas of dead gateways of 0.2.0 are dropped, and the file with the password is read.
+/// How often the temporary schemas of dead gateways of 0.2.0 are dropped, and the files with passwords are read.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
 /// How often the version of the catalog is read.
 const WATCH_PERIOD: Duration = Duration::from_millis(500);
 /// How long sessions get to finish a commit and to discard their temporary tables, once they have been told to stop.
 const STOP_TIME: Duration = Duration::from_secs(10);
+/// How long the gateway tries to tell the others that it has stopped. They find out a little later anyway.
+const LEAVE_TIME: Duration = Duration::from_secs(1);
+/// How many cancel requests are passed on to other gateways at once.
+const FORWARDED_AT_ONCE: usize = 16;
 
 /// SIGTERM and SIGINT.
 struct StopSignals([Signal; 2]);
@@ -72,7 +78,7 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     }
     let mut tasks = JoinSet::new();
     let mut has_served = false;
-    let service = loop {
+    let mut service = loop {
         let service = tokio::select! {
             service = workers.spawn(Service::start(args.clone(), certificates.clone(), budget.clone(), scratch.clone(), metrics.clone())) => {
                 service.map_err(io::Error::from)?
@@ -115,6 +121,9 @@ pub async fn run(args: Arc<Args>, workers: &Handle) -> Result<(), Failure> {
     if timeout(STOP_TIME, join(&mut tasks)).await.is_err() {
         tracing::warn!(sessions = tasks.len(), "stopping although sessions are still busy");
     }
+    service.chores.abort_all();
+    let gateway = service.shared.gateway.clone();
+    let _ = timeout(LEAVE_TIME, workers.spawn(async move { gateway.leave().await })).await;
     Ok(())
 }
 
@@ -123,7 +132,7 @@ struct Service {
     store: Arc<ClusterStore>,
     shared: Arc<Shared>,
     /// They end when this is dropped.
-    _chores: JoinSet<()>,
+    chores: JoinSet<()>,
 }
 
 impl Service {
@@ -140,6 +149,7 @@ impl Service {
             );
         }
         let mut admin = args.admin_password_file.as_deref().map(Admin::new).transpose()?;
+        let mut databases = args.databases_file.as_deref().map(Databases::new).transpose()?;
         let store = Arc::new(
             ClusterStore::new(args.cluster().keep_cluster().connect().await?, args.max_snapshot_age).await,
         );
@@ -151,6 +161,8 @@ impl Service {
         chores.spawn(sweep(gateway.clone()));
         chores.spawn(watch(database.clone(), metrics.clone()));
         chores.spawn(watch_jobs(gateway.clone()));
+        let serving = gateway.clone();
+        chores.spawn(async move { serving.serve().await });
         let maintained = database.clone();
         chores.spawn(async move { maintained.maintain().await });
         // An empty database stays empty, so that an import can fill it.
@@ -162,12 +174,8 @@ impl Service {
                 }
             });
         }
-        if let Some(admin) = &mut admin {
-            admin.update(&database, &budget).await;
-        }
-        admin
-            .into_iter()
-            .for_each(|admin| drop(chores.spawn(follow(admin, database.clone(), budget.clone()))));
+        apply_files(&mut admin, &mut databases, &database, &budget).await;
+        chores.spawn(follow(admin, databases, database.clone(), budget.clone()));
         let (registry, workers) = (Registry::new(connections), Handle::current());
         let shared = Arc::new(Shared {
             gateway,
@@ -178,9 +186,10 @@ impl Service {
             budget,
             registry,
             metrics,
+            forwarding: Semaphore::new(FORWARDED_AT_ONCE),
             workers,
         });
-        Ok(Self { store, shared, _chores: chores })
+        Ok(Self { store, shared, chores })
     }
 }
 
@@ -248,10 +257,29 @@ async fn watch_jobs(gateway: Arc<Gateway>) {
     gateway.watch_jobs(report).await;
 }
 
-async fn follow(mut admin: Admin, database: Database, budget: Budget) {
+async fn apply_files(
+    admin: &mut Option<Admin>,
+    databases: &mut Option<Databases>,
+    database: &Database,
+    budget: &Budget,
+) {
+    if let Some(admin) = admin {
+        admin.update(database, budget).await;
+    }
+    if let Some(databases) = databases {
+        databases.update(database, budget).await;
+    }
+}
+
+async fn follow(
+    mut admin: Option<Admin>,
+    mut databases: Option<Databases>,
+    database: Database,
+    budget: Budget,
+) {
     loop {
         sleep(SWEEP_PERIOD).await;
-        admin.update(&database, &budget).await;
+        apply_files(&mut admin, &mut databases, &database, &budget).await;
     }
 }
 

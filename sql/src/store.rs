@@ -5,9 +5,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
-use kvcluster::{Client, Consistency, Scan, Test, WriteResponse};
+use futures_util::stream::BoxStream;
+use futures_util::{FutureExt, StreamExt, TryFutureExt};
+use kvcluster::{Client, Consistency, Scan, Test, Watch, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
     ChangesPage, Check, Condition, Event, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority,
@@ -160,17 +161,22 @@ impl Store for ClusterStore {
         Box::pin(async move {
             let page = self.client.changes(span.start, span.end, after, until).await.map_err(sql_error)?;
             self.catalog_guard.check()?;
-            let event = |event: kvcluster::Event| Event {
-                key: event.key,
-                timestamp: event.version,
-                value: event.value,
-            };
             Ok(ChangesPage {
-                events: page.events.into_iter().map(event).collect(),
+                events: page.events.into_iter().map(from_event).collect(),
                 closed: page.closed,
                 resume: page.resume,
             })
         })
+    }
+
+    fn watch(&self, span: Span, after: u64) -> BoxStream<'_, Result<(Vec<Event>, u64)>> {
+        let watch = self.client.watch(Watch::range(span.start, span.end).after(after).with_checkpoints());
+        let commits = watch.map_ok(kvcluster::Watcher::into_stream).try_flatten_stream();
+        Box::pin(commits.map(|changes| {
+            let changes = changes.map_err(sql_error)?;
+            self.catalog_guard.check()?;
+            Ok((changes.events.into_iter().map(from_event).collect(), changes.checkpoint))
+        }))
     }
 
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
@@ -350,6 +356,10 @@ fn to_staged_key((key, check, intent): (Bytes, Check, Intent)) -> kvcluster::Sta
         Intent::Delete => kvcluster::Intent::Delete,
     };
     kvcluster::StagedKey { key, check, intent }
+}
+
+fn from_event(event: kvcluster::Event) -> Event {
+    Event { key: event.key, timestamp: event.version, value: event.value }
 }
 
 fn to_owner(Owner { record, opened }: Owner) -> kvcluster::Owner {

@@ -6,7 +6,7 @@ use std::ops::BitOr;
 use serde::{Deserialize, Serialize};
 use sql_types::{Error, Oid, Result, error};
 
-use crate::{Catalog, Object};
+use crate::{Catalog, DEFAULT_DATABASE, Object};
 
 /// The id of `PUBLIC`, to which every role belongs.
 pub const EVERYBODY: Oid = 0;
@@ -14,6 +14,8 @@ pub const EVERYBODY: Oid = 0;
 pub const SUPERUSER: Oid = 10;
 /// Its name.
 pub const SUPERUSER_NAME: &str = "postgres";
+/// The id of `pg_database_owner`, whose only member is the owner of the session's database.
+pub const DATABASE_OWNER: Oid = 6171;
 
 /// A role.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -26,8 +28,11 @@ pub struct Role {
     pub is_superuser: bool,
     /// `LOGIN`.
     pub can_login: bool,
-    /// Whether it was granted `CREATE` on the database.
+    /// Whether version 0.2.0 has granted it `CREATE` on the default database.
     pub creates_schemas: bool,
+    /// `CREATEDB`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub creates_databases: bool,
     /// What SCRAM needs to check its password, as `pg_authid` has it.
     pub verifier: Option<String>,
     /// The roles whose privileges it has too.
@@ -57,10 +62,12 @@ impl Privileges {
     pub const REFERENCES: Self = Self(1 << 5);
     pub const USAGE: Self = Self(1 << 8);
     pub const CREATE: Self = Self(1 << 9);
+    pub const TEMPORARY: Self = Self(1 << 10);
+    pub const CONNECT: Self = Self(1 << 11);
 }
 
 /// The name of each bit, and its letter in `relacl`.
-const NAMES: [(&str, char); 10] = [
+const NAMES: [(&str, char); 12] = [
     ("INSERT", 'a'),
     ("SELECT", 'r'),
     ("UPDATE", 'w'),
@@ -71,12 +78,15 @@ const NAMES: [(&str, char); 10] = [
     ("MAINTAIN", 'm'),
     ("USAGE", 'U'),
     ("CREATE", 'C'),
+    ("TEMPORARY", 'T'),
+    ("CONNECT", 'c'),
 ];
 
 impl Privileges {
     /// Returns the privilege with this name, in any case.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
+        let name = if name.eq_ignore_ascii_case("temp") { "temporary" } else { name };
         NAMES.iter().position(|(known, _)| known.eq_ignore_ascii_case(name)).map(|bit| Self(1 << bit))
     }
 
@@ -87,6 +97,7 @@ impl Privileges {
             Object::Table(_) | Object::View(_) => Self(Self::USAGE.0 - 1),
             Object::Sequence(_) => Self::SELECT | Self::UPDATE | Self::USAGE,
             Object::Schema(_) => Self::USAGE | Self::CREATE,
+            Object::Database(_) => Self::CREATE | Self::TEMPORARY | Self::CONNECT,
             Object::Enum(_) | Object::Role(_) => Self::NONE,
         }
     }
@@ -144,6 +155,17 @@ impl Access {
         Self { grants: [(EVERYBODY, privileges)].into(), ..self }
     }
 
+    /// Returns the same with another owner, who then needs no grants.
+    #[must_use]
+    pub fn given_to(mut self, owner: Oid) -> Self {
+        self.grants.remove(&owner);
+        Self { owner, ..self }
+    }
+
+    pub(crate) fn names(&self, role: Oid) -> bool {
+        self.owner == role || self.grants.contains_key(&role)
+    }
+
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -191,7 +213,12 @@ impl Catalog {
     /// Returns whether a role may do all that another may, apart from being a superuser.
     #[must_use]
     pub fn acts_for(&self, role: Oid, other: Oid) -> bool {
-        role == other || self.is_superuser(role) || self.roles_of(role).contains(&other)
+        if role == other || self.is_superuser(role) {
+            return true;
+        }
+        let owner = || self.current_database().map(|database| database.access.owner);
+        let other = if other == DATABASE_OWNER { owner() } else { Some(other) };
+        other.is_some_and(|other| self.roles_of(role).contains(&other))
     }
 
     /// Returns whether a role owns an object, or belongs to its owner.
@@ -212,14 +239,18 @@ impl Catalog {
                 .filter_map(|role| access.grants.get(role))
                 .any(|granted| granted.meets(any_of))
         };
-        self.owns(role, object) || self.object(object).and_then(Object::access).is_some_and(is_granted)
+        let creates_schemas = |role: &Oid| self.role(*role).is_ok_and(|role| role.creates_schemas);
+        self.owns(role, object)
+            || self.object(object).and_then(Object::access).is_some_and(is_granted)
+            || object == DEFAULT_DATABASE
+                && any_of.meets(Privileges::CREATE)
+                && self.roles_of(role).iter().any(creates_schemas)
     }
 
-    /// Returns whether a role may create schemas.
+    /// Returns whether a role may create databases. Its members may not.
     #[must_use]
-    pub fn creates_schemas(&self, role: Oid) -> bool {
-        self.is_superuser(role)
-            || self.roles_of(role).iter().any(|id| self.role(*id).is_ok_and(|role| role.creates_schemas))
+    pub fn creates_databases(&self, role: Oid) -> bool {
+        self.is_superuser(role) || self.role(role).is_ok_and(|role| role.creates_databases)
     }
 
     /// Fails with `42501` unless a role has any of some privileges on an object.

@@ -113,8 +113,11 @@ pub struct JobStatement {
     pub text: String,
     /// The role with whose privileges it runs.
     pub role: Oid,
-    /// The name of the database, as its session has spelled that.
+    /// The name of the database. Only gateways of 0.2.0 read it.
     pub database: String,
+    /// The id of the database. Those gateways leave it out, and mean the default one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database_id: Option<Oid>,
     /// The settings that its meaning depends on.
     pub settings: Vec<(String, String)>,
     /// What `now` means in it, in microseconds since 2000.

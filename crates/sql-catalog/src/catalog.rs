@@ -7,12 +7,13 @@ use sql_types::{Error, Oid, Result};
 
 use crate::footprint::Footprint;
 use crate::layer::Layer;
+use crate::layers::{Layers, Viewpoint};
 use crate::mutant::{Mutant, planted};
 use crate::term::Term;
 use crate::visits::count_visit;
 use crate::{
-    Access, Class, Enum, Index, Kind, Lock, Name, Object, Privileges, Role, Schema, SearchPath, Sequence,
-    Table, View,
+    Access, Class, DATABASE_OWNER, Database, Enum, Index, Kind, Lock, Name, Object, Privileges, Role, Schema,
+    SearchPath, Sequence, Table, View,
 };
 
 /// The id of the schema `pg_catalog`.
@@ -24,20 +25,24 @@ pub const INFORMATION_SCHEMA: Oid = 13_000;
 /// The lowest id of an object that a user creates.
 pub const FIRST_USER_OID: Oid = 16_384;
 
-/// The schemas that exist without being stored, each with its id and its comment.
+/// The schemas that each database has without storing them, each with its id and its comment.
 pub(crate) const BUILT_IN: [(Oid, &str, Option<&str>); 3] = [
     (PG_CATALOG, "pg_catalog", Some("system catalog schema")),
     (PUBLIC, "public", Some("standard public schema")),
     (INFORMATION_SCHEMA, "information_schema", None),
 ];
 
-/// The objects of the database. Clones are cheap, and share what they do not change.
+/// The objects of all databases. Clones are cheap, and share what they do not change.
+///
+/// A session gets it as it is [seen from](Catalog::seen_from) its database. Only the background work of a gateway sees it
+/// whole, and must not look up names in it.
 ///
 /// All lookups go through [`Catalog::object`] or through an index, and note what they ask for in the footprint.
 #[derive(Clone, Debug)]
 pub struct Catalog {
     version: u64,
-    pub(crate) stored: Arc<Layer>,
+    pub(crate) stored: Arc<Layers>,
+    pub(crate) viewpoint: Viewpoint,
     /// The temporary objects of one session, if it has any.
     pub(crate) temporary: Option<Arc<Layer>>,
     pub(crate) has_dropped_role: bool,
@@ -47,11 +52,16 @@ pub struct Catalog {
     pub(crate) footprint: Option<Arc<Footprint>>,
 }
 
-/// Returns the built-in schema with this id, if there is one.
-pub(crate) fn built_in(id: Oid) -> Option<Object> {
+/// Returns the built-in schema or database with this id, if there is one.
+#[must_use]
+pub fn built_in(id: Oid) -> Option<Object> {
+    if let Some(database) = Database::built_in(id) {
+        return Some(Object::Database(Arc::new(database)));
+    }
     let (_, name, comment) = BUILT_IN.into_iter().find(|schema| schema.0 == id)?;
     let (name, comment) = (name.to_owned(), comment.map(str::to_owned));
-    let access = Access::default().public(Privileges::USAGE);
+    let access = if id == PUBLIC { Access::of(DATABASE_OWNER) } else { Access::default() };
+    let access = access.public(Privileges::USAGE);
     Some(Object::Schema(Arc::new(Schema { id, name, gateway: None, comment, access })))
 }
 
@@ -62,32 +72,32 @@ impl Default for Catalog {
 }
 
 impl Catalog {
-    /// Returns the catalog of a new database, at version 0. It has the three built-in schemas.
+    /// Returns the catalog of a new cluster, at version 0. It has the built-in databases.
     #[must_use]
     pub fn new() -> Self {
-        let mut catalog = Self::empty();
-        BUILT_IN.into_iter().for_each(|(id, ..)| catalog.stored.set(id, built_in(id)));
-        catalog
+        Self::of(Layers::new(), None)
     }
 
-    pub(crate) fn empty() -> Self {
-        let (version, stored, temporary, has_dropped_role, committed_enums, lock, footprint) =
-            Default::default();
-        Self { version, stored, temporary, has_dropped_role, committed_enums, lock, footprint }
+    pub(crate) fn of(stored: Layers, viewpoint: Viewpoint) -> Self {
+        let (version, temporary, has_dropped_role, committed_enums, lock, footprint) = Default::default();
+        let stored = Arc::new(stored);
+        Self { version, stored, viewpoint, temporary, has_dropped_role, committed_enums, lock, footprint }
     }
 
-    /// Returns its stored objects as the catalog of a version, in which they count as committed. That has no footprint.
+    /// Returns the stored objects of all databases as the catalog of a version, in which they count as committed. That has
+    /// no footprint.
     #[must_use]
     pub fn committed(&self, version: u64) -> Self {
-        Self { version, temporary: None, committed_enums: OrdMap::new(), footprint: None, ..self.clone() }
+        let (viewpoint, temporary, committed_enums, footprint) = Default::default();
+        Self { version, viewpoint, temporary, committed_enums, footprint, ..self.clone() }
     }
 
-    /// Returns a later catalog with the temporary objects and the footprint of this one, and with its descriptors for the
+    /// Returns a later catalog with the database, the temporary objects and the footprint of this one, and with its descriptors for the
     /// `changed` ids.
     #[must_use]
     pub fn moved_to(&self, later: &Self, changed: impl IntoIterator<Item = Oid>) -> Self {
         let Self { version, mut stored, has_dropped_role, lock, .. } = later.clone();
-        changed.into_iter().for_each(|id| stored.set(id, self.stored.object(id).cloned()));
+        changed.into_iter().for_each(|id| stored.set(self.viewpoint, id, self.stored_object(id).cloned()));
         Self { version, stored, has_dropped_role, lock, ..self.clone() }
     }
 
@@ -134,7 +144,11 @@ impl Catalog {
     pub fn set(&mut self, id: Oid, object: Option<Object>, is_temporary: bool) {
         // Of two transactions that change the same object, the second has to start over.
         self.note(Term::Object(id));
-        if is_temporary { self.set_temporary(id, object) } else { self.stored.set(id, object) }
+        if is_temporary {
+            self.set_temporary(id, object)
+        } else {
+            self.stored.set(self.viewpoint, id, object)
+        }
     }
 
     /// Returns the version, which grows with each schema change.
@@ -143,30 +157,29 @@ impl Catalog {
         self.version
     }
 
-    /// Returns the number of stored objects.
+    /// Returns the number of stored objects in all databases.
     #[must_use]
     pub fn size(&self) -> usize {
         self.stored.len()
     }
 
-    /// Returns all objects: the stored ones, and then the temporary ones. This counts as a lookup of everything.
+    /// Returns the objects of its database: the stored ones, and then the temporary ones. This counts as a lookup of all.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
         self.stored_objects().chain(self.temporary_objects())
     }
 
     pub(crate) fn note_walk(&self) {
         if !planted(Mutant::WalkIsNotNoted) {
-            self.note(Term::Everything);
+            self.note(Term::Walk(self.viewpoint));
         }
     }
 
     /// Returns the ids of the objects that an index has under a term.
     pub(crate) fn ids(&self, term: Term) -> impl Iterator<Item = Oid> {
-        if !planted(Mutant::MissIsNotNoted) || self.stored.ids(term).is_some() {
+        if !planted(Mutant::MissIsNotNoted) || self.stored.ids(self.viewpoint, term).next().is_some() {
             self.note(term);
         }
-        let layers = std::iter::once(&self.stored).chain(&self.temporary);
-        layers.filter_map(move |layer| layer.ids(term)).flat_map(|ids| ids.iter())
+        self.ids_by_layer(term).flat_map(|ids| ids.iter())
     }
 
     pub(crate) fn find(&self, term: Term) -> impl Iterator<Item = &Object> {
@@ -194,7 +207,7 @@ impl Catalog {
             }
             Object::Sequence(sequence) => sequence.id.max(sequence.storage),
             Object::Enum(ty) => ty.id.saturating_add(1),
-            Object::Schema(_) | Object::View(_) | Object::Role(_) => object.id(),
+            Object::Schema(_) | Object::View(_) | Object::Role(_) | Object::Database(_) => object.id(),
         };
         self.objects().map(highest).max().filter(|id| *id >= FIRST_USER_OID)
     }
@@ -208,7 +221,11 @@ impl Catalog {
 
     pub(crate) fn unnoted(&self, id: Oid) -> Option<&Object> {
         count_visit();
-        self.stored.object(id).or_else(|| self.temporary.as_ref()?.object(id))
+        self.stored_object(id).or_else(|| self.temporary.as_ref()?.object(id))
+    }
+
+    pub(crate) fn stored_object(&self, id: Oid) -> Option<&Object> {
+        self.stored.object(self.viewpoint, id)
     }
 
     /// Returns the object that has this id, or a part with it.

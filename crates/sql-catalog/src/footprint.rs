@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use sql_types::{Budget, Reservation};
+use sql_types::{Budget, Oid, Reservation};
 
 use crate::layer::Ids;
+use crate::mutant::{Mutant, planted};
 use crate::term::Term;
 use crate::{Catalog, Object};
 
@@ -79,8 +80,8 @@ enum Answer {
     /// No catalog is taken to have the same answer for a walk.
     Unknown,
     Object(Option<Object>),
-    /// The ids of the stored objects, and those of the temporary ones.
-    Ids([Option<Ids>; 2]),
+    /// The ids in each layer that has any.
+    Ids(Vec<Ids>),
 }
 
 impl Catalog {
@@ -110,22 +111,29 @@ impl Catalog {
     /// Returns whether the stored objects of another catalog answer all lookups in its footprint as its own do.
     #[must_use]
     pub fn agrees_with(&self, other: &Self) -> bool {
-        let (own, other) = (&self.stored, &other.stored);
+        let (own, other, viewpoint) = (&self.stored, &other.stored, self.viewpoint);
+        let has_same =
+            |database: Option<Oid>| database.is_some_and(|id| Arc::ptr_eq(own.of(id), other.of(id)));
         Arc::ptr_eq(own, other)
-            || self.footprint().into_iter().all(|term| match term {
-                Term::Everything => false,
-                Term::Object(id) => Object::are_same(own.object(id), other.object(id)),
-                _ => own.ids(term) == other.ids(term),
-            })
+            || (own.lacks(viewpoint) == other.lacks(viewpoint)
+                || planted(Mutant::DroppedDatabaseIsNotNoticed))
+                && self.footprint().into_iter().all(|term| match term {
+                    Term::Everything => false,
+                    Term::Walk(database) => has_same(database),
+                    Term::Object(id) => {
+                        Object::are_same(own.object(viewpoint, id), other.object(viewpoint, id))
+                    }
+                    _ => own.ids(viewpoint, term).eq(other.ids(viewpoint, term)),
+                })
     }
 
     /// Returns its answers to the lookups in its footprint.
     #[must_use]
     pub fn answers(&self) -> Arc<Answers> {
         let answer = |term| match term {
-            Term::Everything => Answer::Unknown,
+            Term::Everything | Term::Walk(_) => Answer::Unknown,
             Term::Object(id) => Answer::Object(self.unnoted(id).cloned()),
-            _ => Answer::Ids(self.ids_by_layer(term).map(Option::<&Ids>::cloned)),
+            _ => Answer::Ids(self.ids_by_layer(term).cloned().collect()),
         };
         Arc::new(Answers(self.footprint().into_iter().map(|term| (term, answer(term))).collect()))
     }
@@ -135,7 +143,7 @@ impl Catalog {
     pub fn gives(&self, answers: &Answers) -> bool {
         answers.0.iter().all(|(term, answer)| match (*term, answer) {
             (Term::Object(id), Answer::Object(object)) => Object::are_same(self.unnoted(id), object.as_ref()),
-            (term, Answer::Ids(ids)) => self.ids_by_layer(term) == ids.each_ref().map(Option::as_ref),
+            (term, Answer::Ids(ids)) => self.ids_by_layer(term).eq(ids),
             _ => false,
         })
     }
@@ -149,7 +157,9 @@ impl Catalog {
         }
     }
 
-    fn ids_by_layer(&self, term: Term) -> [Option<&Ids>; 2] {
-        [self.stored.ids(term), self.temporary.as_deref().and_then(|layer| layer.ids(term))]
+    pub(crate) fn ids_by_layer(&self, term: Term) -> impl Iterator<Item = &Ids> {
+        self.stored
+            .ids(self.viewpoint, term)
+            .chain(self.temporary.as_deref().and_then(|layer| layer.ids(term)))
     }
 }

@@ -5,16 +5,21 @@
 //! | letter | followed by | value |
 //! |---|---|---|
 //! | `a` | | the [`FilePasswords`](crate::FilePasswords) |
+//! | `a` | the name of a database, a zero byte, and the name of its owner | the same, from the file of databases |
 //! | `b` | | nothing: see [`BIRTH`] |
 //! | `c` | the id of an object (4 bytes) | its descriptor; for the id 0, the [`Lock`](crate::Lock) |
+//! | `c` | the id of a database other than the default one, and that of an object in it (4 bytes each) | its descriptor |
 //! | `e` | `b` or `e` | the beginning and the end of the latest repair of the counters: see [`REPAIR`] |
 //! | `f` | the id of a table, and the start and the end of some storage ids (4 bytes each) | the sign of life of a load that fills them |
 //! | `g` | the id of a gateway (8 bytes) | its sign of life |
+//! | `h` | the number of a gateway (2 bytes) | its id, as a lease |
 //! | `i` | | the counter of ids |
 //! | `j` | the prefix of the keys to delete | a job that deletes them |
+//! | `k` | the numbers of a receiving and of a sending gateway (2 bytes each) | the latest message, as a lease |
 //! | `l` | the version of a lock (8 bytes), and more | the progress and the chunks of a large commit of version 0.2.0 |
 //! | `m` | the id of a gateway and the number of a session (8 bytes each) | the [record](crate::session_record) of a session with temporary objects |
 //! | `m` | the same, and the id of a temporary table (4 bytes) | nothing |
+//! | `n` | the id of a gateway (8 bytes), a process id and a count (4 bytes each) | the latest notifications of a session |
 //! | `o` | the id of a gateway and a number (8 bytes each) | the record of a staged commit |
 //! | `p` | the id of a job that builds (8 bytes) | its [`Progress`](crate::Progress) |
 //! | `q` | the same | its [`JobStatement`](crate::JobStatement) |
@@ -26,7 +31,7 @@
 use bytes::Bytes;
 use sql_types::{Error, Names, Oid, Result, Type, Value, key, row};
 
-use crate::{ColumnId, Index, Table};
+use crate::{ColumnId, DEFAULT_DATABASE, Index, Table};
 
 /// All keys begin with this. It is not UTF-8, so no key that people type collides with it.
 pub const PREFIX: &[u8] = b"\xffsql/";
@@ -55,6 +60,12 @@ pub const LARGE_COMMITS: &[u8] = b"\xffsql/l";
 pub const OWNERS: &[u8] = b"\xffsql/o";
 /// What the keys of all gateways' records begin with.
 pub const GATEWAYS: &[u8] = b"\xffsql/g";
+/// What the keys of the leases begin with by which gateways hold their numbers.
+pub const PEERS: &[u8] = b"\xffsql/h";
+/// What the keys of all messages between gateways begin with.
+pub const MAIL: &[u8] = b"\xffsql/k";
+/// What the keys of all notifications begin with.
+pub const NOTIFICATIONS: &[u8] = b"\xffsql/n";
 /// What the keys of the records of all sessions and of their temporary tables begin with.
 pub const SESSIONS: &[u8] = b"\xffsql/m";
 /// What the keys of all jobs that delete begin with. The rest of such a key is the prefix to delete.
@@ -73,10 +84,25 @@ pub const TABLES: &[u8] = b"\xffsql/t";
 /// The bit in the id of a storage of chunks. The counter of ids never reaches it.
 const CHUNKS: Oid = 1 << 31;
 
-/// Returns the key of an object's descriptor.
+/// Returns the key of the descriptor of a role, a database, or an object of the default database.
 #[must_use]
 pub fn descriptor(id: Oid) -> Bytes {
     [DESCRIPTORS, &id.to_be_bytes()].concat().into()
+}
+
+/// Returns the key of the descriptor of an object in a database. Gateways of 0.2.0 refuse those of other databases.
+#[must_use]
+pub fn descriptor_in(database: Oid, id: Oid) -> Bytes {
+    match database {
+        DEFAULT_DATABASE => descriptor(id),
+        _ => [DESCRIPTORS, &database.to_be_bytes(), &id.to_be_bytes()].concat().into(),
+    }
+}
+
+/// Returns the key of the passwords that the owner of a database has had in the file of databases.
+#[must_use]
+pub fn owner_passwords(database: &str, owner: &str) -> Bytes {
+    [FILE_PASSWORDS, database.as_bytes(), b"\0", owner.as_bytes()].concat().into()
 }
 
 /// Returns the key of a gateway's record.

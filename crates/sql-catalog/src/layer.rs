@@ -9,7 +9,7 @@ use crate::Object;
 use crate::term::Term;
 use crate::visits::count_visit;
 
-/// The stored objects of a catalog, or the temporary ones of a session.
+/// The stored objects of a database, those that all databases share, or the temporary ones of a session.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Layer {
     objects: OrdMap<Oid, Object>,
@@ -30,6 +30,17 @@ impl Ids {
             Self::Many(ids) => (None, Some(ids.iter().copied())),
         };
         one.into_iter().chain(many.into_iter().flatten())
+    }
+}
+
+impl FromIterator<Object> for Layer {
+    fn from_iter<T: IntoIterator<Item = Object>>(objects: T) -> Self {
+        let mut layer = Self::default();
+        for object in objects {
+            Term::all_of(&object).into_iter().for_each(|term| layer.list(term, object.id()));
+            layer.objects.insert(object.id(), object);
+        }
+        layer
     }
 }
 

@@ -3,10 +3,13 @@
 mod access;
 mod build;
 mod catalog;
+mod copy;
+mod database;
 mod dependents;
 mod footprint;
 pub mod keys;
 mod layer;
+mod layers;
 mod lock;
 mod mention;
 pub mod mutant;
@@ -20,10 +23,13 @@ mod term;
 mod visits;
 
 pub use access::{
-    Access, EVERYBODY, FilePasswords, Privileges, Requirement, Role, SUPERUSER, SUPERUSER_NAME,
+    Access, DATABASE_OWNER, EVERYBODY, FilePasswords, Privileges, Requirement, Role, SUPERUSER,
+    SUPERUSER_NAME,
 };
 pub use build::{Build, JobStatement, Progress, Shadow, Target};
-pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
+pub use catalog::{Catalog, FIRST_USER_OID, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, built_in};
+pub use copy::Template;
+pub use database::{DEFAULT_DATABASE, Database};
 pub use footprint::Answers;
 pub use lock::Lock;
 pub use object::{Class, Enum, Kind, Object, Schema, Sequence, View, ViewColumn, ViewSource};

@@ -6,6 +6,10 @@ mutants::mutants! {
     MissIsNotNoted,
     /// A walk over all objects is left out of the footprint.
     WalkIsNotNoted,
+    /// A transaction moves to a catalog in which its database has been dropped.
+    DroppedDatabaseIsNotNoticed,
+    /// Dropping a role looks for its objects only in the database of the session.
+    RoleHoldsOnlyWhatIsSeen,
 }
 
 mutants::planting!();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sql_types::{Label, Oid, Scalar, Type};
 
-use crate::{Access, ColumnDefault, ColumnId, IndexKind, Name, Role, Table};
+use crate::{Access, ColumnDefault, ColumnId, Database, IndexKind, Name, Role, Table};
 
 /// An object with a descriptor.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -17,6 +17,7 @@ pub enum Object {
     Sequence(Arc<Sequence>),
     Enum(Arc<Enum>),
     Role(Arc<Role>),
+    Database(Arc<Database>),
 }
 
 impl Object {
@@ -30,7 +31,14 @@ impl Object {
             Self::Sequence(sequence) => sequence.id,
             Self::Enum(ty) => ty.id,
             Self::Role(role) => role.id,
+            Self::Database(database) => database.id,
         }
+    }
+
+    /// Returns whether it belongs to no database, and all see it.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        matches!(self, Self::Role(_) | Self::Database(_))
     }
 
     /// Returns which of the variants it is.
@@ -43,6 +51,7 @@ impl Object {
             Self::Sequence(_) => Class::Sequence,
             Self::Enum(_) => Class::Enum,
             Self::Role(_) => Class::Role,
+            Self::Database(_) => Class::Database,
         }
     }
 
@@ -54,7 +63,7 @@ impl Object {
             Self::View(view) => Some(view.schema),
             Self::Sequence(sequence) => Some(sequence.schema),
             Self::Enum(ty) => Some(ty.schema),
-            Self::Schema(_) | Self::Role(_) => None,
+            Self::Schema(_) | Self::Role(_) | Self::Database(_) => None,
         }
     }
 
@@ -68,6 +77,7 @@ impl Object {
             Self::Sequence(sequence) => Arc::as_ptr(sequence).addr(),
             Self::Enum(ty) => Arc::as_ptr(ty).addr(),
             Self::Role(role) => Arc::as_ptr(role).addr(),
+            Self::Database(database) => Arc::as_ptr(database).addr(),
         };
         first.map(address) == second.map(address) || first == second
     }
@@ -82,7 +92,7 @@ impl Object {
             }
             Self::View(view) => vec![(&view.name, (view.kind(), view.id))],
             Self::Sequence(sequence) => vec![(&sequence.name, (Kind::Sequence, sequence.id))],
-            Self::Schema(_) | Self::Enum(_) | Self::Role(_) => Vec::new(),
+            Self::Schema(_) | Self::Enum(_) | Self::Role(_) | Self::Database(_) => Vec::new(),
         }
     }
 
@@ -126,7 +136,7 @@ impl Object {
             }
             Self::Sequence(sequence) => ids.extend(sequence.owner.map(|(table, _)| table)),
             Self::Role(role) => ids.extend(&role.member_of),
-            Self::Schema(_) | Self::Enum(_) => {}
+            Self::Schema(_) | Self::Enum(_) | Self::Database(_) => {}
         }
         ids
     }
@@ -142,6 +152,7 @@ impl Object {
             Self::Sequence(sequence) => ("sequence", &sequence.name),
             Self::Enum(ty) => ("type", &ty.name),
             Self::Role(role) => ("role", &role.name),
+            Self::Database(database) => ("database", &database.name),
         }
     }
 
@@ -154,6 +165,7 @@ impl Object {
             Self::View(view) => Some(&view.access),
             Self::Sequence(sequence) => Some(&sequence.access),
             Self::Enum(ty) => Some(&ty.access),
+            Self::Database(database) => Some(&database.access),
             Self::Role(_) => None,
         }
     }
@@ -166,6 +178,7 @@ impl Object {
             Self::View(view) => Some(&mut Arc::make_mut(view).access),
             Self::Sequence(sequence) => Some(&mut Arc::make_mut(sequence).access),
             Self::Enum(ty) => Some(&mut Arc::make_mut(ty).access),
+            Self::Database(database) => Some(&mut Arc::make_mut(database).access),
             Self::Role(_) => None,
         }
     }
@@ -181,6 +194,7 @@ pub enum Class {
     Sequence,
     Enum,
     Role,
+    Database,
 }
 
 /// The kinds of objects that share the names of a schema.

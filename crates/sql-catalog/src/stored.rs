@@ -1,9 +1,10 @@
 //! Descriptors as they are stored: a format byte, and then an [`Object`] as JSON. Format 1 has no materialized views.
+//! Only the descriptors of databases have format 3, so gateways of 0.2.0 work until the first of these is stored.
 //!
 //! Existing databases depend on the names of all fields and variants. A new field needs a default, and a new format byte
 //! if older gateways must not ignore it.
 //!
-//! The built-in schemas exist without being stored. A descriptor with the id of one replaces it, and `null` removes it.
+//! The built-in schemas and databases exist without being stored. A descriptor with the id of one replaces it, and `null` removes it.
 //! `null` for the id of the built-in superuser says that a role has been dropped.
 
 use bytes::Bytes;
@@ -12,9 +13,13 @@ use serde::de::DeserializeOwned;
 use sql_types::{Error, Oid, Result};
 
 use crate::catalog::{BUILT_IN, built_in};
-use crate::{Catalog, FIRST_USER_OID, FilePasswords, JobStatement, Object, Progress, SUPERUSER, keys};
+use crate::{
+    Catalog, DEFAULT_DATABASE, Database, FIRST_USER_OID, FilePasswords, JobStatement, Object, Progress,
+    SUPERUSER, database, keys,
+};
 
 const FORMAT: u8 = 2;
+const DATABASE_FORMAT: u8 = 3;
 const SESSION_FORMAT: u8 = 1;
 
 /// Returns the value for [`keys::session`]: a format byte of its own, and the revision of the session's temporary objects
@@ -25,13 +30,17 @@ pub fn session_record(revision: u64) -> Bytes {
 }
 
 fn encode(descriptor: &impl Serialize) -> Result<Bytes> {
-    let mut value = vec![FORMAT];
+    encode_as(FORMAT, descriptor)
+}
+
+fn encode_as(format: u8, descriptor: &impl Serialize) -> Result<Bytes> {
+    let mut value = vec![format];
     serde_json::to_writer(&mut value, descriptor).map_err(Error::internal)?;
     Ok(value.into())
 }
 
 fn decode<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
-    let (1..=FORMAT, json) = value.split_first()? else { return None };
+    let (1..=DATABASE_FORMAT, json) = value.split_first()? else { return None };
     serde_json::from_slice(json).ok()
 }
 
@@ -72,15 +81,16 @@ impl FilePasswords {
 }
 
 impl Object {
-    /// Returns the value for [`keys::descriptor`].
+    /// Returns the value for [`Catalog::key_for`].
     pub fn encode(&self) -> Result<Bytes> {
-        encode(self)
+        encode_as(if matches!(self, Self::Database(_)) { DATABASE_FORMAT } else { FORMAT }, self)
     }
 
     /// Returns the value to store when the object with this id is dropped, or `None` if its key is to be deleted.
     #[must_use]
     pub fn tombstone(id: Oid) -> Option<Bytes> {
-        (id < FIRST_USER_OID).then(|| [&[FORMAT], &b"null"[..]].concat().into())
+        let format = if Database::built_in(id).is_some() { DATABASE_FORMAT } else { FORMAT };
+        (id < FIRST_USER_OID).then(|| [&[format], &b"null"[..]].concat().into())
     }
 }
 
@@ -91,11 +101,11 @@ impl Catalog {
             self.lock = Some(decode(value).ok_or_else(|| Error::corrupt("the lock of a large commit"))?);
             return Ok(());
         }
-        let id = descriptor_id(key)?;
+        let (database, id) = split(key)?;
         match decode::<Option<Object>>(value) {
             Some(None) if id == SUPERUSER => self.note_dropped_role(),
             Some(object) if object.as_ref().is_none_or(|object| object.id() == id) => {
-                self.stored.set(id, object)
+                self.stored.set(Some(database), id, object)
             }
             _ => return Err(Error::corrupt(format!("the descriptor of object {id}"))),
         }
@@ -104,22 +114,46 @@ impl Catalog {
 
     /// Applies the deletion of such a key.
     pub fn unload(&mut self, key: &[u8]) -> Result<()> {
-        match descriptor_id(key)? {
+        match split(key)? {
             _ if key == keys::LOCK => self.lock = None,
-            SUPERUSER => self.has_dropped_role = false,
-            id => self.stored.set(id, built_in(id)),
+            (_, SUPERUSER) => self.has_dropped_role = false,
+            (database, id) => self.stored.set(Some(database), id, built_in(id)),
         }
         Ok(())
     }
 
     /// Returns all keys that it may have been loaded from.
     pub fn keys(&self) -> impl Iterator<Item = Bytes> {
-        let ids = self.stored.objects().map(Object::id).chain(BUILT_IN.map(|(id, ..)| id)).chain([SUPERUSER]);
-        ids.map(keys::descriptor).chain([keys::LOCK.into()])
+        let shared =
+            self.stored.shared().objects().map(Object::id).chain(database::BUILT_IN.map(|(id, ..)| id));
+        let others = self.stored.visible(None).flat_map(|(database, layer)| {
+            let ids = layer.objects().map(Object::id).chain(BUILT_IN.map(|(id, ..)| id));
+            ids.map(move |id| keys::descriptor_in(database, id))
+        });
+        shared.chain([SUPERUSER]).map(keys::descriptor).chain(others).chain([keys::LOCK.into()])
+    }
+
+    /// Returns the key of the descriptor of an object that it has.
+    #[must_use]
+    pub fn key_of(&self, id: Oid) -> Bytes {
+        match self.stored.shared().object(id) {
+            Some(_) => keys::descriptor(id),
+            None => keys::descriptor_in(self.stored.home(self.viewpoint, id), id),
+        }
+    }
+
+    /// Returns the key of the descriptor of an object that it has or is about to get.
+    #[must_use]
+    pub fn key_for(&self, object: &Object) -> Bytes {
+        if object.is_shared() { keys::descriptor(object.id()) } else { self.key_of(object.id()) }
     }
 }
 
-fn descriptor_id(key: &[u8]) -> Result<Oid> {
-    let id = key.strip_prefix(keys::DESCRIPTORS).and_then(|id| id.try_into().ok()).map(Oid::from_be_bytes);
-    id.ok_or_else(|| Error::corrupt("the key of a descriptor"))
+/// Returns the ids of the database and of the object in the key of a descriptor.
+fn split(key: &[u8]) -> Result<(Oid, Oid)> {
+    match key.strip_prefix(keys::DESCRIPTORS).map(<[u8]>::as_chunks) {
+        Some((&[id], [])) => Ok((DEFAULT_DATABASE, Oid::from_be_bytes(id))),
+        Some((&[database, id], [])) => Ok((Oid::from_be_bytes(database), Oid::from_be_bytes(id))),
+        _ => Err(Error::corrupt("the key of a descriptor")),
+    }
 }

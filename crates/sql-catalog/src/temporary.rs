@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use sql_types::Oid;
 
+use crate::layers::Layers;
 use crate::term::Term;
 use crate::{Catalog, Class, Object, PG_CATALOG};
 
@@ -28,7 +29,7 @@ impl Catalog {
     #[must_use]
     pub fn would_be_temporary(&self, object: &Object) -> bool {
         match object {
-            Object::Schema(schema) => schema.gateway.is_some() && self.stored.object(schema.id).is_none(),
+            Object::Schema(schema) => schema.gateway.is_some() && self.stored_object(schema.id).is_none(),
             _ => object.schema().is_some_and(|schema| self.is_temporary(schema)),
         }
     }
@@ -38,10 +39,10 @@ impl Catalog {
         self.temporary.iter().flat_map(|layer| layer.objects())
     }
 
-    /// Returns the stored objects, in the order of their ids. This counts as a lookup of everything.
+    /// Returns the stored objects of its database, in the order of their ids. This counts as a lookup of them all.
     pub fn stored_objects(&self) -> impl Iterator<Item = &Object> {
         self.note_walk();
-        self.stored.objects()
+        self.stored.objects(self.viewpoint)
     }
 
     /// Returns the same catalog with the temporary objects of another.
@@ -54,14 +55,14 @@ impl Catalog {
     /// Returns a catalog with the temporary objects, and with enough of the stored ones to bind their defaults and checks.
     #[must_use]
     pub fn temporary_part(&self) -> Self {
-        let mut part = Self::empty().with_temporaries_of(self);
+        let mut part = Self::of(Layers::empty(self.viewpoint), self.viewpoint).with_temporaries_of(self);
         let needed = self.temporary_objects().flat_map(|object| self.needs(object));
         let mut pending = Vec::from_iter(needed.chain(self.object(PG_CATALOG)));
         while let Some(object) = pending.pop() {
             if part.unnoted(object.id()).is_none() {
                 let more = object.schema().into_iter().chain(object.column_enums());
                 pending.extend(more.filter_map(|id| self.object(id)));
-                part.stored.set(object.id(), Some(object.clone()));
+                part.stored.set(self.viewpoint, object.id(), Some(object.clone()));
             }
         }
         part
@@ -70,7 +71,9 @@ impl Catalog {
     /// Returns whether it has all stored objects of a [temporary part](Catalog::temporary_part) unchanged.
     #[must_use]
     pub fn upholds(&self, part: &Self) -> bool {
-        part.stored.objects().all(|object| Object::are_same(Some(object), self.object(object.id())))
+        part.stored
+            .objects(part.viewpoint)
+            .all(|object| Object::are_same(Some(object), self.object(object.id())))
     }
 
     pub(crate) fn set_temporary(&mut self, id: Oid, object: Option<Object>) {

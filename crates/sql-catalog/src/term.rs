@@ -4,20 +4,25 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use sql_types::Oid;
 
+use crate::layers::Viewpoint;
 use crate::mention::mentions_in;
-use crate::{Class, EVERYBODY, Object, SUPERUSER, Target};
+use crate::{Class, DATABASE_OWNER, EVERYBODY, Object, SUPERUSER, Target};
 
 /// What a lookup asks for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Term {
-    /// All objects. It is in no index.
+    /// Whatever a lookup could ask for. It is in no index.
     Everything,
+    /// All objects of a database. It is in no index either.
+    Walk(Viewpoint),
     /// The descriptor with this id. It is in no index either.
     Object(Oid),
     /// The table that has an index, a constraint or a column with this id.
     Part(Oid),
     /// The objects whose descriptors have this id of another object or of an index.
     Users(Oid),
+    /// The objects of all databases that a role owns or has privileges on.
+    Holdings(Oid),
     /// The sequences that the columns of a table own.
     Owned(Oid),
     /// The tables that are validating a foreign key to a table.
@@ -58,6 +63,11 @@ impl Term {
         Self::hashed((4_u8, schema, name))
     }
 
+    /// Returns the term of the database with this name.
+    pub fn database(name: &str) -> Self {
+        Self::hashed((5_u8, name))
+    }
+
     fn hashed(name: impl Hash) -> Self {
         let mut hasher = DefaultHasher::new();
         name.hash(&mut hasher);
@@ -73,17 +83,17 @@ impl Term {
             terms.extend(names.flat_map(|name| [Self::member(schema, name), Self::anywhere(name)]));
         }
         if let Some(access) = object.access() {
-            // These two cannot be dropped, so nobody asks what uses them.
+            // These cannot be dropped, so nobody asks what uses them.
             let roles = access.grants.keys().chain([&access.owner]);
-            terms.extend(
-                roles.filter(|role| ![EVERYBODY, SUPERUSER].contains(role)).copied().map(Self::Users),
-            );
+            let roles = roles.filter(|role| ![EVERYBODY, SUPERUSER, DATABASE_OWNER].contains(role));
+            terms.extend(roles.flat_map(|role| [Self::Users(*role), Self::Holdings(*role)]));
         }
         match object {
             Object::Schema(schema) => {
                 terms.extend([Self::schema(&schema.name), Self::anywhere(&schema.name)])
             }
             Object::Role(role) => terms.push(Self::role(&role.name)),
+            Object::Database(database) => terms.push(Self::database(&database.name)),
             Object::Sequence(sequence) => terms.extend(sequence.owner.map(|(table, _)| Self::Owned(table))),
             Object::Table(table) => {
                 terms.extend(table.parts().map(Self::Part));

@@ -1,7 +1,8 @@
 //! What existing databases have stored. A change that fails these tests would make them unreadable.
 
 use sql_catalog::{
-    Catalog, FilePasswords, JobStatement, Kind, Object, PUBLIC, Privileges, Progress, SearchPath, keys, slots,
+    Catalog, DEFAULT_DATABASE, FilePasswords, JobStatement, Kind, Object, PUBLIC, Privileges, Progress,
+    SearchPath, keys, slots,
 };
 use sql_types::{NoNames, Result, SqlState, Value};
 
@@ -82,10 +83,29 @@ fn dropped_roles_and_file_passwords_keep_their_format() {
 }
 
 #[test]
+fn databases_keep_their_format() {
+    let database = b"\x03{\"Database\":{\"id\":16390,\"name\":\"shop\",\"is_template\":false,\"allows_connections\":true,\
+        \"settings\":{\"work_mem\":\"8MB\"},\"comment\":null,\"access\":{\"owner\":10,\"grants\":{\"0\":3072}}}}";
+    let (schema, key) = (stored(DESCRIPTORS.lines().next().unwrap()), b"\xffsql/c\0\0\x40\x06\0\0\x40\0");
+    let mut catalog = Catalog::new();
+    catalog.load(&keys::descriptor(16390), database).unwrap();
+    catalog.load(key, &schema).unwrap();
+    assert_eq!(catalog.object(16390).unwrap().encode().unwrap(), database[..]);
+    assert_eq!((catalog.admit(20_000, "shop"), catalog.key_of(16384)), (Ok(16390), key[..].into()));
+    let sees_schema = |database| catalog.clone().seen_from(database).object(16384).is_some();
+    assert!(sees_schema(16390) && !sees_schema(DEFAULT_DATABASE));
+    // Gateways of 0.2.0 would pass over a `null` of format 2.
+    assert_eq!(Object::tombstone(DEFAULT_DATABASE).unwrap(), b"\x03null"[..]);
+    assert_eq!(keys::owner_passwords("shop", "app"), b"\xffsql/ashop\0app"[..]);
+    Vec::from_iter(catalog.keys()).iter().for_each(|key| catalog.unload(key).unwrap());
+    assert!(catalog.objects().eq(Catalog::new().objects()));
+}
+
+#[test]
 fn unknown_descriptors_are_refused() {
     let schema = DESCRIPTORS.lines().next().unwrap();
     for (id, value) in
-        [(16384, [&[3], schema.as_bytes()].concat()), (16385, stored(schema)), (16384, stored("{"))]
+        [(16384, [&[4], schema.as_bytes()].concat()), (16385, stored(schema)), (16384, stored("{"))]
     {
         let error = Catalog::new().load(&keys::descriptor(id), &value).unwrap_err();
         assert_eq!(error.state, SqlState::DATA_CORRUPTED);

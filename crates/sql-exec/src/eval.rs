@@ -126,6 +126,12 @@ impl Context<'_> {
                 {
                     return self.sequences.call(function, &operands, self.transaction).await;
                 }
+                if let Expr::Call(call) = expr
+                    && let Body::Asking(body) = call.function.body
+                    && !operands.iter().any(Value::is_null)
+                {
+                    return body(call.context(self.environment), &operands).await;
+                }
                 if let (Expr::Call(call), [Value::Float(seconds)]) = (expr, &operands[..])
                     && let Body::Sleep = call.function.body
                 {

@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use sql_catalog::{Catalog, SearchPath};
 use sql_types::datetime::Timestamp;
 use sql_types::{Context, Error, Oid, Reservation, Result, Type, Value};
@@ -18,6 +19,9 @@ const NUMERIC_WEIGHT: usize = 8;
 
 /// A future that ends after some time.
 pub type Pause = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// A result that other gateways have a part in.
+pub type Waiting<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// The session in which a statement is bound or runs. What changes by itself comes from here, so that a replay sees the
 /// same values again.
@@ -52,11 +56,23 @@ pub trait Environment: Send + Sync {
     /// Returns the prepared statements that have names, for `pg_prepared_statements`.
     fn prepared_statements(&self) -> Vec<PreparedStatement>;
 
-    /// Returns the sessions of this gateway, for `pg_stat_activity`.
-    fn sessions(&self) -> Vec<Activity>;
+    /// Asks all gateways about a topic, unless the statement has done so already.
+    fn gather(&self, topic: Topic) -> Waiting<'_, ()>;
 
-    /// Sends a signal to a session of this gateway, and returns whether there is one with this number.
-    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool>;
+    /// Returns the sessions that [`Topic::Sessions`] has found, each with whether the role may see what it does.
+    fn sessions(&self) -> Vec<(Activity, bool)>;
+
+    /// Returns the process ids of the sessions in a database. It waits for every gateway that may be alive.
+    fn sessions_in(&self, database: Oid) -> Waiting<'_, Vec<i32>>;
+
+    /// Sends a signal to a session of any gateway, and returns whether there is one with this number.
+    fn signal(&self, process_id: i32, signal: Signal) -> Waiting<'_, bool>;
+
+    /// Sends a notification with the commit of the transaction.
+    fn notify(&self, channel: &str, payload: &str) -> Result<()>;
+
+    /// Returns the channels that the session listens on.
+    fn channels(&self) -> Vec<String>;
 
     /// Starts a pause.
     fn sleep(&self, duration: Duration) -> Pause;
@@ -156,8 +172,15 @@ pub struct PreparedStatement {
     pub from_sql: bool,
 }
 
-/// What a session is doing.
-#[derive(Clone, Debug)]
+/// What a computed table needs to know of all gateways.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Topic {
+    /// What their sessions are doing.
+    Sessions,
+}
+
+/// What a session is doing. Gateways of different versions exchange it, so a new field needs a default.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Activity {
     /// The number that cancel requests name it by.
     pub process_id: i32,
@@ -165,8 +188,8 @@ pub struct Activity {
     pub user: String,
     /// The role of that user.
     pub role: Oid,
-    /// The name of its database.
-    pub database: String,
+    /// The id of its database.
+    pub database: Oid,
     /// Its `application_name`.
     pub application: String,
     /// When it began.
@@ -184,7 +207,7 @@ pub struct Activity {
 }
 
 /// Whether a session runs a statement, and otherwise how its transaction stands.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the names say it")]
 pub enum SessionState {
     Active,
@@ -194,7 +217,7 @@ pub enum SessionState {
 }
 
 /// What one session can ask of another.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Signal {
     /// To stop its statement.
     Cancel,

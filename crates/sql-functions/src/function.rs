@@ -4,8 +4,8 @@ use std::fmt;
 
 use sql_types::{Result, Type, Value};
 
-use crate::Environment;
 use crate::aggregate::Accumulator;
+use crate::{Environment, Waiting};
 
 /// One signature of a function or an operator. The name of an operator is its symbol. Prefix operators have one
 /// parameter, and the others two.
@@ -74,6 +74,8 @@ pub enum Body {
     Set(fn(Call<'_>, &[Value]) -> Result<Rows>),
     /// Returns the state of an aggregate over no rows.
     Aggregate(fn(Call<'_>) -> Box<dyn Accumulator>),
+    /// Returns a value, for which it may have to ask other gateways.
+    Asking(for<'a> fn(Call<'a>, &'a [Value]) -> Waiting<'a, Value>),
     /// Needs the store, so the executor runs it.
     Sequence(SequenceCall),
     /// `pg_sleep`, which the executor runs, too.
@@ -86,7 +88,7 @@ impl Body {
     /// Returns whether a call may have to wait.
     #[must_use]
     pub fn waits(self) -> bool {
-        matches!(self, Self::Sequence(_) | Self::Sleep | Self::ExportSnapshot)
+        matches!(self, Self::Asking(_) | Self::Sequence(_) | Self::Sleep | Self::ExportSnapshot)
     }
 }
 

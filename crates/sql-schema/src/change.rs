@@ -78,6 +78,12 @@ impl<'a> SchemaChange<'a> {
         self.draft.flush(self.transaction)
     }
 
+    /// Goes on in another database: see [`Transaction::enter_database`]. The draft must have no edits.
+    pub fn enter_database(&mut self, database: Oid) {
+        self.transaction.enter_database(database);
+        self.draft = Draft::new(self.transaction.catalog());
+    }
+
     pub fn search_path(&self) -> &SearchPath {
         &self.path
     }

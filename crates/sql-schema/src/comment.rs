@@ -5,6 +5,7 @@ use sql_catalog::Kind;
 use sql_types::{Error, Result, bail};
 
 use crate::change::SchemaChange;
+use crate::database;
 use crate::lookup::{self, check_not_built_in, column_of, kind_of, no_column};
 use crate::naming::{Rule, rule_named};
 use crate::syntax::{dotted, keyword, malformed, optional, range_var, required};
@@ -15,6 +16,7 @@ pub(crate) fn comment(change: &mut SchemaChange<'_>, statement: &CommentStmt) ->
     match statement.objtype() {
         ObjectType::ObjectColumn => comment_on_column(change, &name()?, text),
         ObjectType::ObjectTabconstraint => comment_on_constraint(change, &name()?, text),
+        ObjectType::ObjectDatabase => database::comment(change, &name()?.concat(), text),
         ObjectType::ObjectType => {
             let id = lookup::enum_named(change, &name()?)?;
             change.draft_mut().edit_enum(id, |ty| ty.comment = text)

@@ -196,7 +196,7 @@ fn uses(object: &Object, catalog: &Catalog, mut add: impl FnMut(Item, Item, bool
     let enum_of = |ty: Type| if let Scalar::Enum(id) = ty.scalar { Some(id) } else { None };
     let this = Item::Object(object.id());
     match object {
-        Object::Schema(_) | Object::Role(_) => {}
+        Object::Schema(_) | Object::Role(_) | Object::Database(_) => {}
         Object::Enum(ty) => add(this, Item::Object(ty.schema), false),
         Object::Sequence(sequence) => {
             add(this, Item::Object(sequence.schema), false);

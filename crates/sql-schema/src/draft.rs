@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::{
-    Access, Build, Catalog, Column, ColumnId, Enum, Index, Object, Role, Schema, Sequence, Table, Target,
-    View, keys,
+    Access, Build, Catalog, Column, ColumnId, Database, Enum, Index, Object, Role, Schema, Sequence, Table,
+    Target, View, keys,
 };
 use sql_txn::Transaction;
 use sql_types::{Error, Oid, Result};
@@ -77,6 +77,7 @@ impl Draft {
         edit_sequence: sequence -> Sequence;
         edit_enum: enumeration -> Enum;
         edit_role: role -> Role;
+        edit_database: database -> Database;
     }
 
     pub fn edit_access<T>(&mut self, id: Oid, edit: impl FnOnce(&mut Access) -> T) -> Result<T> {

@@ -2,24 +2,24 @@
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{GrantStmt, GrantTargetType, Node, ObjectType};
-use sql_catalog::{EVERYBODY, Kind, Object, Privileges, SUPERUSER};
+use sql_catalog::{DEFAULT_DATABASE, Kind, Object, Privileges};
 use sql_types::{Error, Oid, Result, SqlState, bail};
 
 use crate::change::SchemaChange;
 use crate::lookup::{check_not_built_in, wrong_kind};
 use crate::role::specifications;
 use crate::syntax::{keyword, malformed, refuse, string};
-use crate::{lookup, owner, role};
+use crate::{database, lookup, owner, role};
 
 pub(crate) fn grant(change: &mut SchemaChange<'_>, statement: &GrantStmt) -> Result<()> {
     refuse(&[(statement.grant_option, "GRANT OPTION"), (statement.grantor.is_some(), "GRANTED BY")])?;
     let grantees = specifications(&statement.grantees)?.into_iter().map(|role| role::grantee(change, role));
     let (grantees, names) = (grantees.collect::<Result<Vec<_>>>()?, privilege_names(&statement.privileges)?);
-    if statement.objtype() == ObjectType::ObjectDatabase {
-        return grant_on_database(change, statement, &names, &grantees);
-    }
     for node in &statement.objects {
         for id in granted_objects(change, statement, node)? {
+            if id == DEFAULT_DATABASE && change.draft().owns(change.session().role(), id) {
+                database::absorb_old_grants(change)?;
+            }
             grant_on(change, id, &names, &grantees, statement.is_grant)?;
         }
     }
@@ -36,6 +36,7 @@ fn granted_objects(change: &SchemaChange<'_>, statement: &GrantStmt, node: &Node
             lookup::check_own(change, id)?;
             return check_not_built_in(id).map(|()| vec![id]);
         }
+        ObjectType::ObjectDatabase => return Ok(vec![change.draft().database_named(string(node)?)?.id]),
         other => {
             return Err(Error::unsupported(format!("a privilege on a {}", keyword(other).to_lowercase())));
         }
@@ -90,31 +91,6 @@ fn grant_on(
     })?
 }
 
-/// Any name means the one database. Everybody may connect to it, and create temporary tables.
-fn grant_on_database(
-    change: &mut SchemaChange<'_>,
-    statement: &GrantStmt,
-    names: &[&str],
-    grantees: &[Oid],
-) -> Result<()> {
-    if let Some(name) = names.iter().find(|name| !["create", "connect", "temp", "temporary"].contains(name)) {
-        return Err(invalid(name, "database"));
-    }
-    let (is_grant, has_create) = (statement.is_grant, names.is_empty() || names.contains(&"create"));
-    if grantees.contains(&EVERYBODY) {
-        refuse(&[
-            (is_grant && has_create, "granting CREATE on the database to PUBLIC"),
-            (!is_grant && names != ["create"], "revoking CONNECT or TEMPORARY from PUBLIC"),
-        ])?;
-    }
-    if !change.draft().is_superuser(change.session().role()) {
-        warn_of_no_effect(change, is_grant, change.session().database());
-        return Ok(());
-    }
-    let mut roles = grantees.iter().filter(|role| has_create && ![EVERYBODY, SUPERUSER].contains(role));
-    roles.try_for_each(|role| change.draft_mut().edit_role(*role, |role| role.creates_schemas = is_grant))
-}
-
 fn warn_of_no_effect(change: &mut SchemaChange<'_>, is_grant: bool, name: &str) {
     match is_grant {
         true => change.warn(SqlState("01007"), format!("no privileges were granted for \"{name}\"")),
@@ -129,9 +105,7 @@ fn privilege_names(list: &[Node]) -> Result<Vec<&str>> {
         let Some(N::AccessPriv(privilege)) = &node.node else { return Err(malformed()) };
         refuse(&[(!privilege.cols.is_empty(), "a privilege on a column")])?;
         let name = &*privilege.priv_name;
-        if Privileges::named(name).is_none()
-            && !["connect", "execute", "set", "temp", "temporary"].contains(&name)
-        {
+        if Privileges::named(name).is_none() && !["execute", "set"].contains(&name) {
             bail!(SYNTAX_ERROR, "unrecognized privilege type \"{name}\"");
         }
         names.push(name);

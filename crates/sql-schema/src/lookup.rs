@@ -147,6 +147,7 @@ pub(crate) async fn schema_for(change: &mut SchemaChange<'_>, relation: &RangeVa
 }
 
 async fn temporary_schema(change: &mut SchemaChange<'_>) -> Result<Oid> {
+    change.draft().require_on_database(change.session().role(), Privileges::TEMPORARY)?;
     if let Some(id) = change.search_path().temporary {
         return Ok(id);
     }

@@ -12,6 +12,8 @@ mutants::mutants! {
     BuildIgnoresViolation,
     /// Temporary objects stay as they are when another session drops or alters what they depend on.
     TemporaryIgnoresDrop,
+    /// A copy of a database reads each page of rows at a fresh timestamp.
+    TemplateIsReadInPresent,
 }
 
 mutants::planting!();

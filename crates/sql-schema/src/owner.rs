@@ -8,7 +8,7 @@ use crate::change::SchemaChange;
 use crate::lookup::{check_not_built_in, place};
 use crate::sequence::owned_by;
 use crate::syntax::{dotted, keyword, refuse, required};
-use crate::{lookup, role};
+use crate::{database, lookup, role};
 
 /// Returns who may use an object that the statement creates.
 pub(crate) fn new_access(change: &SchemaChange<'_>) -> Access {
@@ -36,10 +36,7 @@ pub(crate) fn require_right_to_drop(change: &SchemaChange<'_>, id: Oid) -> Resul
 }
 
 pub(crate) fn require_new_schemas(change: &SchemaChange<'_>) -> Result<()> {
-    if !change.draft().creates_schemas(change.session().role()) {
-        bail!(INSUFFICIENT_PRIVILEGE, "permission denied for database {}", change.session().database());
-    }
-    Ok(())
+    change.draft().require_on_database(change.session().role(), Privileges::CREATE)
 }
 
 /// Returns a role that is to own something. Nobody can foist an object on another role.
@@ -62,6 +59,7 @@ pub(crate) fn set_owner(change: &mut SchemaChange<'_>, statement: &AlterOwnerStm
             }
             hand_over(change, id, owner)
         }
+        ObjectType::ObjectDatabase => database::set_owner(change, &name()?.concat(), role),
         ObjectType::ObjectType => set_owner_in_schema(change, lookup::enum_named(change, &name()?)?, role),
         other => refuse(&[(true, &format!("ALTER {}", keyword(other)))]),
     }
@@ -97,9 +95,6 @@ fn set_owner_in_schema(change: &mut SchemaChange<'_>, id: Oid, role: &RoleSpec) 
     owned_by(change.draft(), id).into_iter().chain([id]).try_for_each(|id| hand_over(change, id, owner))
 }
 
-fn hand_over(change: &mut SchemaChange<'_>, id: Oid, owner: Oid) -> Result<()> {
-    change.draft_mut().edit_access(id, |access| {
-        access.owner = owner;
-        access.grants.remove(&owner);
-    })
+pub(crate) fn hand_over(change: &mut SchemaChange<'_>, id: Oid, owner: Oid) -> Result<()> {
+    change.draft_mut().edit_access(id, |access| *access = access.clone().given_to(owner))
 }

@@ -132,7 +132,10 @@ fn set_role_options(change: &mut SchemaChange<'_>, id: Oid, options: &[Node], ad
             ("canlogin", value) => {
                 change.draft_mut().edit_role(id, |role| role.can_login = value == Some("true"))?
             }
-            ("createdb" | "createrole" | "isreplication" | "bypassrls", Some("false"))
+            ("createdb", value) => {
+                change.draft_mut().edit_role(id, |role| role.creates_databases = value == Some("true"))?
+            }
+            ("createrole" | "isreplication" | "bypassrls", Some("false"))
             | ("inherit", Some("true"))
             | ("connectionlimit", Some("-1"))
             | ("validUntil", Some("infinity")) => {}
@@ -209,17 +212,12 @@ fn drop_role(change: &mut SchemaChange<'_>, id: Oid) -> Result<()> {
         bail!(OBJECT_IN_USE, "current user cannot be dropped");
     }
     let role = change.draft().role(stored(id)?)?;
-    let names_role =
-        |object: &&Object| object.access().is_some_and(|of| of.owner == id || of.grants.contains_key(&id));
-    let used = change.draft().users_of(id).find(names_role).map(Object::title);
-    if let Some((kind, name)) =
-        used.or(role.creates_schemas.then(|| ("database", change.session().database())))
-    {
+    if let Some(holding) = change.draft().holding_of(id) {
         return Err(error!(
             DEPENDENT_OBJECTS_STILL_EXIST,
             "role \"{}\" cannot be dropped because some objects depend on it", role.name
         )
-        .with_detail(format!("It owns, or has privileges on, {kind} {name}.")));
+        .with_detail(format!("It owns, or has privileges on, {holding}.")));
     }
     // Only its members are left among its users.
     for member in Vec::from_iter(change.draft().users_of(id).map(Object::id)) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sql_catalog::{Catalog, SearchPath};
-use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
+use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal, Topic, Waiting};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
 use sql_types::{Context, Oid, Reservation, Result, Value};
@@ -63,12 +63,28 @@ impl Environment for Scope<'_> {
         self.session.prepared_statements()
     }
 
-    fn sessions(&self) -> Vec<Activity> {
+    fn gather(&self, topic: Topic) -> Waiting<'_, ()> {
+        self.session.gather(topic)
+    }
+
+    fn sessions(&self) -> Vec<(Activity, bool)> {
         self.session.sessions()
     }
 
-    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool> {
+    fn sessions_in(&self, database: Oid) -> Waiting<'_, Vec<i32>> {
+        self.session.sessions_in(database)
+    }
+
+    fn signal(&self, process_id: i32, signal: Signal) -> Waiting<'_, bool> {
         self.session.signal(process_id, signal)
+    }
+
+    fn notify(&self, channel: &str, payload: &str) -> Result<()> {
+        self.session.notify(channel, payload)
+    }
+
+    fn channels(&self) -> Vec<String> {
+        self.session.channels()
     }
 
     fn sleep(&self, duration: Duration) -> Pause {

@@ -10,8 +10,8 @@ use crate::change::SchemaChange;
 use crate::create::into_clause;
 use crate::syntax::keyword;
 use crate::{
-    Request, alter, comment, create, drop, enums, grant, index, lookup, materialized, owner, rename, role,
-    sequence, truncate, view,
+    Request, alter, comment, create, database, drop, enums, grant, index, lookup, materialized, owner,
+    rename, role, sequence, truncate, view,
 };
 
 /// Returns whether a statement is for [`run`]. That includes `SELECT INTO`, and the changes that it refuses.
@@ -39,6 +39,9 @@ pub fn is_schema_change(node: &Node) -> bool {
             | N::CreateRoleStmt(_)
             | N::AlterRoleStmt(_)
             | N::DropRoleStmt(_)
+            | N::CreatedbStmt(_)
+            | N::AlterDatabaseStmt(_)
+            | N::DropdbStmt(_)
             | N::GrantStmt(_)
             | N::GrantRoleStmt(_)
             | N::AlterObjectSchemaStmt(_),
@@ -52,6 +55,8 @@ pub fn is_schema_change(node: &Node) -> bool {
 pub enum Outcome {
     /// It has this command tag.
     Done(String),
+    /// It has this command tag, and has moved the transaction to another database. So that has to commit at once.
+    Commits(String),
     /// It has done nothing, and has to run as a [`Job`](crate::Job).
     NeedsJob {
         /// Whether its table is temporary.
@@ -74,6 +79,9 @@ pub async fn run(
         Online::Wanted(table, _) => Ok(Outcome::NeedsJob {
             is_temporary: lookup::is_temporary(change, change.draft().table(table)?.schema),
         }),
+        _ if matches!(request.node.node, Some(N::CreatedbStmt(_) | N::DropdbStmt(_))) => {
+            result.map(Outcome::Commits)
+        }
         _ => result.map(Outcome::Done),
     }
 }
@@ -114,6 +122,12 @@ async fn dispatch(change: &mut SchemaChange<'_>, node: &Node) -> Result<String> 
         Some(N::CreateRoleStmt(it)) => (role::create_role(change, it).await, "CREATE ROLE".into()),
         Some(N::AlterRoleStmt(it)) => (role::alter_role(change, it), "ALTER ROLE".into()),
         Some(N::DropRoleStmt(it)) => (role::drop_roles(change, it), "DROP ROLE".into()),
+        Some(N::CreatedbStmt(it)) => (database::create(change, it).await, "CREATE DATABASE".into()),
+        Some(N::AlterDatabaseStmt(it)) => (database::alter(change, it), "ALTER DATABASE".into()),
+        Some(N::DropdbStmt(it)) => (database::drop(change, it).await, "DROP DATABASE".into()),
+        Some(N::RenameStmt(it)) if it.rename_type() == ObjectType::ObjectDatabase => {
+            (database::rename(change, &it.subname, &it.newname).await, "ALTER DATABASE".into())
+        }
         Some(N::GrantStmt(it)) => {
             (grant::grant(change, it), if it.is_grant { "GRANT" } else { "REVOKE" }.into())
         }
@@ -172,11 +186,7 @@ fn refused(node: &N) -> Option<&'static str> {
         N::CreateAmStmt(_) => "CREATE ACCESS METHOD",
         N::RuleStmt(_) => "CREATE RULE",
         N::CreateStatsStmt(_) | N::AlterStatsStmt(_) => "a statistics object",
-        N::CreatedbStmt(_) => "CREATE DATABASE",
-        N::DropdbStmt(_) => "DROP DATABASE",
-        N::AlterDatabaseStmt(_) | N::AlterDatabaseSetStmt(_) | N::AlterDatabaseRefreshCollStmt(_) => {
-            "ALTER DATABASE"
-        }
+        N::AlterDatabaseRefreshCollStmt(_) => "REFRESH COLLATION VERSION",
         N::AlterSystemStmt(_) => "ALTER SYSTEM",
         N::CreateExtensionStmt(_) => "CREATE EXTENSION",
         N::AlterExtensionStmt(_) | N::AlterExtensionContentsStmt(_) | N::AlterObjectDependsStmt(_) => {

@@ -15,7 +15,7 @@ pub(crate) fn new(login: &Login, application: &str, now: Timestamp) -> Activity 
         process_id: login.process_id,
         user: login.user.clone(),
         role: login.role,
-        database: login.database.clone(),
+        database: login.database,
         application: application.to_owned(),
         session_start: now,
         transaction_start: None,

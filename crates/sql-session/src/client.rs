@@ -76,12 +76,14 @@ pub struct Login {
     pub is_superuser: bool,
     /// Whether the connection has TLS.
     pub is_encrypted: bool,
-    /// The name of the database.
-    pub database: String,
+    /// The id of the database, which [`Catalog::admit`](sql_catalog::Catalog::admit) returns.
+    pub database: Oid,
     /// The settings that the session starts with, and that `RESET` returns to.
     pub settings: Vec<(String, String)>,
     /// The number that cancel requests name the session by.
     pub process_id: i32,
+    /// What a cancel request must know, if the session takes any.
+    pub secret: Option<i32>,
     /// The source of all random numbers of the session.
     pub seed: [u8; 32],
 }

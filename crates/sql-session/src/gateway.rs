@@ -1,16 +1,18 @@
 //! What the sessions of one gateway share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU32, AtomicU64};
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::join;
 use sql_catalog::{Class, Object};
-use sql_txn::Database;
+use sql_txn::{Database, Peers};
 use sql_types::{Budget, Result};
 
 use crate::cache::Cache;
 use crate::lock;
+use crate::notify::Listeners;
 use crate::scope::Identity;
 
 /// The database, the memory and the plans that sessions share.
@@ -21,6 +23,9 @@ pub struct Gateway {
     pub(crate) idle_cursors: Budget,
     pub(crate) cache: Cache,
     pub(crate) connections: usize,
+    pub(crate) peers: Peers,
+    pub(crate) listeners: Listeners,
+    pub(crate) next_process: AtomicU32,
     next_session: AtomicU64,
     /// The open sessions, by the names of their temporary schemas.
     sessions: Mutex<BTreeMap<String, Arc<Identity>>>,
@@ -30,16 +35,24 @@ impl Gateway {
     /// Returns a gateway that caches up to `cache_bytes` of plans. `connections` is what `max_connections` shows.
     #[must_use]
     pub fn new(database: Database, budget: Budget, cache_bytes: usize, connections: usize) -> Arc<Self> {
-        let (next_session, sessions) = Default::default();
+        let (listeners, next_process, next_session, sessions) = Default::default();
         Arc::new(Self {
+            peers: Peers::new(&database),
             database,
             idle_cursors: budget.for_idle_cursors(),
             budget,
             cache: Cache::new(cache_bytes),
             connections,
+            listeners,
+            next_process,
             next_session,
             sessions,
         })
+    }
+
+    /// Answers other gateways, and passes notifications on to the sessions. It never returns.
+    pub async fn serve(&self) {
+        join(self.answer_peers(), self.listeners.serve(&self.database)).await;
     }
 
     /// Adds a session, and returns the name of its temporary schema.

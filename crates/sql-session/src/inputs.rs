@@ -38,17 +38,20 @@ impl Inputs {
         u64::from_le_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
     }
 
-    /// Sends a signal, unless an earlier try has done so, and returns whether it was delivered.
-    pub fn signal(&mut self, process_id: i32, signal: Signal, send: impl FnOnce() -> bool) -> bool {
-        if let Some(sent) = self.signals.iter_mut().find(|sent| **sent == (process_id, signal, false)) {
-            sent.2 = true;
-            return true;
-        }
-        let is_delivered = send();
-        if is_delivered && self.signals.len() < KEPT {
+    /// Returns whether an earlier try has delivered a signal that this one asks for.
+    pub fn repeats_signal(&mut self, process_id: i32, signal: Signal) -> bool {
+        self.signals
+            .iter_mut()
+            .find(|sent| **sent == (process_id, signal, false))
+            .map(|sent| sent.2 = true)
+            .is_some()
+    }
+
+    /// Notes that a signal was delivered.
+    pub fn note_signal(&mut self, process_id: i32, signal: Signal) {
+        if self.signals.len() < KEPT {
             self.signals.push((process_id, signal, true));
         }
-        is_delivered
     }
 
     /// Returns the position of the next random number.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{JobStatement, Progress, keys};
+use sql_catalog::{DEFAULT_DATABASE, JobStatement, Progress, keys};
 use sql_functions::Environment;
 use sql_schema::Job;
 use sql_txn::{Mark, Records};
@@ -29,9 +29,10 @@ impl Session {
         let settings = [("search_path".to_owned(), schemas.join(", "))].into_iter().chain(zone).collect();
         let (text, database) = (text.to_owned(), scope.database().to_owned());
         let (role, time) = (scope.role, scope.transaction_time.0);
+        let database_id = Some(self.identity.login.database);
         Job::new(
             scope.random(),
-            JobStatement { text, role, database, settings, time, is_temporary, birth: None },
+            JobStatement { text, role, database, database_id, settings, time, is_temporary, birth: None },
         )
     }
 
@@ -114,7 +115,7 @@ impl Gateway {
         let stored = self.database.begin(&self.budget).get(keys::statement(id), Mark::LATEST).await?;
         let Some(statement) = stored.as_deref().map(JobStatement::decode).transpose()? else { return Ok(()) };
         let mut job = Job::take_over(id, statement.clone());
-        let result = match self.detached_session(id, &statement) {
+        let result = match self.detached_session(self.new_process_id().await?, &statement) {
             Ok(mut session) => session.run_job(&mut job).await,
             Err(error) => Err(error),
         };
@@ -129,8 +130,8 @@ impl Gateway {
         Ok(())
     }
 
-    fn detached_session(self: &Arc<Self>, id: u64, statement: &JobStatement) -> Result<Session> {
-        let JobStatement { text, role, database, settings, time, is_temporary, .. } = statement;
+    fn detached_session(self: &Arc<Self>, process_id: i32, statement: &JobStatement) -> Result<Session> {
+        let JobStatement { text, role, database_id, settings, time, is_temporary, .. } = statement;
         if *is_temporary {
             return Err(error!(QUERY_CANCELED, "only its own session can change a temporary table"));
         }
@@ -138,9 +139,9 @@ impl Gateway {
         let login = Login {
             user: catalog.role(*role).map_or(sql_catalog::SUPERUSER_NAME, |role| &role.name).to_owned(),
             role: *role,
-            database: database.clone(),
+            database: database_id.unwrap_or(DEFAULT_DATABASE),
             settings: settings.clone(),
-            process_id: (id >> 33) as i32,
+            process_id,
             ..Login::default()
         };
         let client =

@@ -8,6 +8,12 @@ mutants::mutants! {
     PlanAddsNoFootprint,
     /// A cached plan is used although the catalog has other answers to its lookups.
     StalePlanIsUsed,
+    /// The sessions of all databases share their plans.
+    DatabasesSharePlans,
+    /// A new listener gets the notifications that the watch had yet to deliver.
+    ListenerGetsEarlierNotifications,
+    /// A replay keeps the notifications of the earlier attempt.
+    ReplayKeepsNotifications,
 }
 
 mutants::planting!();

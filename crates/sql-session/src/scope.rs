@@ -2,19 +2,20 @@
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use imbl::OrdMap;
 use sql_catalog::{Catalog, SearchPath};
-use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal};
+use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal, Topic, Waiting};
 use sql_spill::{Host, Workspace};
 use sql_system::Namespace;
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Context, Oid, Reservation, Result, Value, bail};
+use sql_types::{Budget, Context, Oid, Reservation, Result, Value};
 
 use crate::inputs::Inputs;
 use crate::large_values::LargeValues;
+use crate::notify::{Action, Outbox};
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
 use crate::{Client, Gateway, Login, lock, role};
@@ -27,6 +28,7 @@ pub(crate) struct Identity {
     pub budget: Budget,
     pub inputs: Mutex<Inputs>,
     pub activity: Mutex<Activity>,
+    pub outbox: Mutex<Outbox>,
     pub large_values: Mutex<LargeValues>,
     pub has_worked_hard: AtomicBool,
     /// Whether the client has left the timeout of the running statement as it is by default.
@@ -73,21 +75,14 @@ pub(crate) struct Scope {
     pub statement_time: Timestamp,
     /// The budget of the cursor that is running, if one is.
     pub cursor_budget: Option<Budget>,
+    /// The sessions of all gateways, once the statement has asked for them.
+    pub activity: OnceLock<Vec<Activity>>,
 }
 
 impl Scope {
     /// Returns the budget that the statement reserves memory from.
     pub fn budget(&self) -> &Budget {
         self.cursor_budget.as_ref().unwrap_or(&self.identity.budget)
-    }
-
-    /// Returns whether it may see the queries of a session, and stop them. These are not part of any snapshot, so the
-    /// newest catalog decides.
-    fn oversees(&self, session: &Identity) -> bool {
-        let (catalog, other) = (self.identity.gateway.database.latest_catalog(), session.login.role);
-        catalog.acts_for(self.identity.login.role, self.role)
-            && catalog.acts_for(self.role, other)
-            && (catalog.is_superuser(self.role) || !catalog.is_superuser(other))
     }
 }
 
@@ -154,24 +149,30 @@ impl Environment for Scope {
         self.prepared.iter().map(describe).collect()
     }
 
-    fn sessions(&self) -> Vec<Activity> {
-        let show = |session: &Arc<Identity>| {
-            let activity = lock(&session.activity).clone();
-            let query =
-                if self.oversees(session) { activity.query } else { "<insufficient privilege>".to_owned() };
-            Activity { query, ..activity }
-        };
-        self.identity.gateway.sessions().iter().map(show).collect()
+    fn gather(&self, topic: Topic) -> Waiting<'_, ()> {
+        match topic {
+            Topic::Sessions => Box::pin(self.gather_sessions()),
+        }
     }
 
-    fn signal(&self, process_id: i32, signal: Signal) -> Result<bool> {
-        let sessions = self.identity.gateway.sessions();
-        let session = sessions.iter().find(|session| session.login.process_id == process_id);
-        if session.is_some_and(|session| !self.oversees(session)) {
-            bail!(INSUFFICIENT_PRIVILEGE, "permission denied to stop the session of another role");
-        }
-        let send = || session.map(|session| session.client.signal(signal)).is_some();
-        Ok(lock(&self.identity.inputs).signal(process_id, signal, send))
+    fn sessions(&self) -> Vec<(Activity, bool)> {
+        self.gathered_sessions()
+    }
+
+    fn sessions_in(&self, database: Oid) -> Waiting<'_, Vec<i32>> {
+        Box::pin(self.find_sessions(database))
+    }
+
+    fn signal(&self, process_id: i32, signal: Signal) -> Waiting<'_, bool> {
+        Box::pin(self.send_signal(process_id, signal))
+    }
+
+    fn notify(&self, channel: &str, payload: &str) -> Result<()> {
+        lock(&self.identity.outbox).add(Action::notify(channel, payload)?)
+    }
+
+    fn channels(&self) -> Vec<String> {
+        lock(&self.identity.outbox).channels()
     }
 
     fn sleep(&self, duration: Duration) -> Pause {
@@ -218,7 +219,7 @@ impl Environment for Scope {
     }
 
     fn database(&self) -> &str {
-        &self.identity.login.database
+        self.catalog().current_database().map_or("", |database| &database.name)
     }
 
     fn process_id(&self) -> i32 {

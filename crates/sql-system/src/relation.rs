@@ -60,7 +60,7 @@ impl<'a> Relation<'a> {
             Object::Table(table) => Source::Table(table),
             Object::View(view) => Source::View(view),
             Object::Sequence(sequence) => Source::Sequence(sequence),
-            Object::Schema(_) | Object::Enum(_) | Object::Role(_) => return None,
+            Object::Schema(_) | Object::Enum(_) | Object::Role(_) | Object::Database(_) => return None,
         }))
     }
 

@@ -1,13 +1,13 @@
 //! The names of roles, and what the catalogs show of privileges.
 
-use sql_catalog::{Access, Catalog, EVERYBODY, Object, Privileges, Role, SUPERUSER, SUPERUSER_NAME};
+use sql_catalog::{
+    Access, Catalog, DATABASE_OWNER, Database, EVERYBODY, Object, Privileges, Role, SUPERUSER, SUPERUSER_NAME,
+};
 use sql_functions::Environment;
 use sql_types::text::quote_identifier;
 use sql_types::{Oid, Result, error};
 
-/// The id of `pg_database_owner`, which stands for the superuser as the owner of the schema `public`.
-const DATABASE_OWNER: Oid = 6171;
-/// The roles of PostgreSQL that clients ask for. They have no members.
+/// The roles of PostgreSQL that clients ask for. Nobody can be made a member.
 const PREDEFINED: [(Oid, &str); 2] = [(DATABASE_OWNER, "pg_database_owner"), (3375, "pg_read_all_stats")];
 
 /// A user who has connected before there were roles is the built-in superuser, and sees that under their own name.
@@ -22,7 +22,14 @@ fn superuser_name(environment: &dyn Environment) -> &str {
 pub(crate) fn all(environment: &dyn Environment) -> Vec<Role> {
     let built_in = |(id, name): (Oid, &str)| {
         let is_superuser = id == SUPERUSER;
-        Role { id, name: name.to_owned(), is_superuser, can_login: is_superuser, ..Role::default() }
+        Role {
+            id,
+            name: name.to_owned(),
+            is_superuser,
+            can_login: is_superuser,
+            creates_databases: is_superuser,
+            ..Role::default()
+        }
     };
     let stored = environment.catalog().roles().map(|role| Role { verifier: None, ..Role::clone(role) });
     [(SUPERUSER, superuser_name(environment))]
@@ -64,10 +71,7 @@ pub(crate) fn owner(catalog: &Catalog, id: Oid) -> Oid {
         .and_then(Object::access)
         .or_else(|| Some(&catalog.index(id)?.0.access))
         .or_else(element);
-    match access.map_or(SUPERUSER, |access| access.owner) {
-        SUPERUSER if id == sql_catalog::PUBLIC => DATABASE_OWNER,
-        owner => owner,
-    }
+    access.map_or(SUPERUSER, |access| access.owner)
 }
 
 /// Returns the name of that owner.
@@ -77,18 +81,33 @@ pub(crate) fn owner_name(environment: &dyn Environment, id: Oid) -> Option<&str>
 
 /// Returns the privileges on an object as `aclitem`s, unless only its owner has any.
 pub(crate) fn acl(environment: &dyn Environment, id: Oid) -> Option<Vec<String>> {
-    let (catalog, object) = (environment.catalog(), environment.catalog().object(id)?);
-    let Access { grants, .. } = object.access().filter(|access| !access.grants.is_empty())?;
-    let spell = |role| {
-        if role == EVERYBODY {
-            String::new()
-        } else {
-            quote_identifier(name(environment, role).unwrap_or_default())
-        }
+    let object = environment.catalog().object(id)?;
+    let Access { owner, grants } = object.access().filter(|access| !access.grants.is_empty())?;
+    let all = Privileges::all_on(object);
+    Some(
+        [(owner, &all)].into_iter().chain(grants).map(|grant| acl_item(environment, grant, *owner)).collect(),
+    )
+}
+
+/// Returns the privileges on a database, unless they are those of a new one. Those of everybody come first.
+pub(crate) fn database_acl(environment: &dyn Environment, database: &Database) -> Option<Vec<String>> {
+    let access = environment.catalog().database_access(database);
+    if access == Database::new(database.id, "", access.owner).access {
+        return None;
+    }
+    let all = Privileges::all_on(environment.catalog().object(database.id)?);
+    let grants = access
+        .grants
+        .range(..=EVERYBODY)
+        .chain([(&access.owner, &all)])
+        .chain(access.grants.range(EVERYBODY + 1..));
+    Some(grants.map(|grant| acl_item(environment, grant, access.owner)).collect())
+}
+
+fn acl_item(environment: &dyn Environment, (role, privileges): (&Oid, &Privileges), owner: Oid) -> String {
+    let spell = |role| match role {
+        EVERYBODY => String::new(),
+        role => quote_identifier(name(environment, role).unwrap_or_default()),
     };
-    let owner = owner(catalog, id);
-    let item = |(role, privileges): (&Oid, &Privileges)| {
-        format!("{}={}/{}", spell(*role), privileges.letters(), spell(owner))
-    };
-    Some([(&owner, &Privileges::all_on(object))].into_iter().chain(grants).map(item).collect())
+    format!("{}={}/{}", spell(*role), privileges.letters(), spell(owner))
 }

@@ -1,7 +1,7 @@
 //! Computed tables, and how they are declared.
 
 use sql_catalog::{Catalog, Class, INFORMATION_SCHEMA, Object, PG_CATALOG, Table};
-use sql_functions::Environment;
+use sql_functions::{Environment, Topic};
 use sql_types::{Oid, Result, Type, Value};
 
 use crate::lookup::Lookup;
@@ -28,6 +28,8 @@ pub struct SystemTable {
     ids: &'static [&'static str],
     names: &'static [&'static str],
     references: &'static [&'static str],
+    /// What it needs to know of all gateways.
+    topic: Option<Topic>,
     compute: Compute,
 }
 
@@ -40,7 +42,7 @@ impl SystemTable {
         compute: Compute,
     ) -> Self {
         let schema = if id > INFORMATION_SCHEMA { INFORMATION_SCHEMA } else { PG_CATALOG };
-        Self { id, schema, name, columns, ids: &[], names: &[], references: &[], compute }
+        Self { id, schema, name, columns, ids: &[], names: &[], references: &[], topic: None, compute }
     }
 
     /// Names the columns that are a [`Key::Id`].
@@ -56,6 +58,19 @@ impl SystemTable {
     /// Names the columns that are a [`Key::Reference`].
     pub(crate) const fn referring_by(self, references: &'static [&'static str]) -> Self {
         Self { references, ..self }
+    }
+
+    /// Declares that its rows come from all gateways.
+    pub(crate) const fn about(self, topic: Topic) -> Self {
+        Self { topic: Some(topic), ..self }
+    }
+
+    /// Asks the other gateways for what its rows need, if anything. Call it before the rows are computed.
+    pub async fn gather(&self, environment: &dyn Environment) -> Result<()> {
+        match self.topic {
+            Some(topic) => environment.gather(topic).await,
+            None => Ok(()),
+        }
     }
 
     pub(crate) fn all() -> impl Iterator<Item = &'static Self> {

@@ -8,6 +8,7 @@
 
 mod database;
 pub mod mutant;
+mod peers;
 mod span;
 mod stage;
 mod store;
@@ -18,6 +19,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use sql_types::{Error, error};
 
 pub use database::{Database, Findings, Records, Snapshot, Temporaries};
+pub use peers::{Patience, Peers};
 pub use span::Span;
 pub use stage::{Check, Intent, Locks, Owner, Stage, Staged};
 pub use store::{

@@ -114,6 +114,12 @@ mutants::mutants! {
     ResentCommitTakesNoClaim,
     /// A write of a sequence that a schema change has overtaken depends on the whole catalog again.
     RejectedDrawTestsVersion,
+    /// A gateway takes its number without a condition.
+    NumberIsTakenBlindly,
+    /// A gateway goes on with a number that another one has taken.
+    LostNumberIsKept,
+    /// A question that needs all answers does without that of a gateway that is only slow.
+    SlowGatewayIsNotAwaited,
     /// A session uses its temporary objects whatever its record says.
     TemporaryRecordIsNotRead,
     /// A commit that uses temporary objects does not test the record of its session.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use sql_types::{Result, error};
 
 use crate::mutant::{Mutant, planted};
@@ -41,6 +42,10 @@ pub trait Store: Send + Sync {
     /// Reads one page of the changes to the keys of a span that lie above `after` and up to `until`.
     /// It fails with a conflict if `after` is too old.
     fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>>;
+
+    /// Streams the changes to the keys of a span above `after`, in whole commits and in their order. Each item has the
+    /// timestamp up to which all have come. It ends with a conflict if it falls too far behind.
+    fn watch(&self, span: Span, after: u64) -> BoxStream<'_, Result<(Vec<Event>, u64)>>;
 
     /// Applies a write if its conditions hold. After an error, it was not applied and never will be.
     ///

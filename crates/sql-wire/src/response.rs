@@ -84,6 +84,11 @@ pub enum Response<'a> {
     },
     CopyData(&'a [u8]),
     CopyDone,
+    Notification {
+        process_id: i32,
+        channel: &'a str,
+        payload: &'a str,
+    },
     /// An error, a warning or a notice. Its `position` counts characters from 1.
     Notice {
         notice: &'a Notice,
@@ -133,6 +138,7 @@ impl Response<'_> {
             Self::CopyOut { .. } => b'H',
             Self::CopyData(_) => b'd',
             Self::CopyDone => b'c',
+            Self::Notification { .. } => b'A',
             Self::Notice { notice, .. } if notice.severity != Severity::Error => b'N',
             Self::Notice { .. } | Self::Fatal(_) => b'E',
         }
@@ -167,6 +173,11 @@ impl Response<'_> {
             Self::ParameterStatus { name, value } => {
                 put_string(out, name);
                 put_string(out, value);
+            }
+            Self::Notification { process_id, channel, payload } => {
+                out.put_i32(process_id);
+                put_string(out, channel);
+                put_string(out, payload);
             }
             Self::ReadyForQuery(status) => out.put_u8(status as u8),
             Self::ParameterDescription(types) => {

@@ -30,7 +30,7 @@ pub use security::{
     AUTHORITY_HOURS, Access, CERTIFICATE_HOURS, FormerAuthority, SecurityStatus, TOKEN_HOURS, TlsMode,
 };
 pub use spec::{KvCluster, KvClusterSpec};
-pub use sql::{Scratch, Sql};
+pub use sql::{Scratch, Sql, SqlDatabase};
 pub use status::{
     Configuration, FaultTolerance, FirstMember, KvClusterStatus, MemberRole, MemberStatus, Phase,
 };

@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::KubeSchema;
+use kube::core::Rule;
 use serde::{Deserialize, Serialize};
 
 use super::security::secret_name;
@@ -35,9 +36,68 @@ pub struct Sql {
     #[x_kube(validation = secret_name("sql.passwordSecret"))]
     pub password_secret: Option<String>,
 
+    /// Databases to create, each with its owner. The Secret `NAME-sql-db-DATABASE` has the URI of that owner, with `-` for
+    /// each `_` in the name. Removing an entry deletes neither the database nor the Secret.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub databases: Vec<SqlDatabase>,
+
     /// Disk space of each gateway for sorts, joins and writes that do not fit into its memory. It is deleted with the pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scratch: Option<Scratch>,
+}
+
+/// A database.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new(
+        "!((has(self.owner) ? self.owner : self.name) in ['admin', 'postgres', 'public', 'none']) && \
+         !(has(self.owner) ? self.owner : self.name).startsWith('pg_')"
+    )
+    .message("the owner of a database cannot be admin, postgres, public or none, or begin with pg_: set another owner")
+)]
+pub struct SqlDatabase {
+    /// Name of the database, in lower-case letters, digits and `_`. One that exists keeps its tables, and gets the owner.
+    #[schemars(length(max = 63))]
+    #[x_kube(
+        validation = identifier("sql.databases.name"),
+        validation = Rule::new("!(self in ['template0', 'template1'])").message("sql.databases.name cannot be that of a template")
+    )]
+    pub name: String,
+
+    /// Name of the role that owns it, which is created too. Databases with the same owner have the password of the first.
+    /// Default: the name of the database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    #[x_kube(validation = identifier("sql.databases.owner"))]
+    pub owner: Option<String>,
+
+    /// Secret whose entry `password` is the password of the owner, so that a rebuilt cluster has the same one. Default: the
+    /// operator makes a password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = secret_name("sql.databases.passwordSecret"))]
+    pub password_secret: Option<String>,
+}
+
+impl SqlDatabase {
+    /// Returns the owner, or its default.
+    #[must_use]
+    pub fn owner(&self) -> &str {
+        self.owner.as_deref().unwrap_or(&self.name)
+    }
+}
+
+/// Such a name needs no escaping in a URI, and can end the name of a Secret.
+fn identifier(field: &str) -> Rule {
+    Rule::new("self.matches('^[a-z]([a-z0-9_]*[a-z0-9])?$')").message(
+        format!(
+            "{field} must have only lower-case letters, digits and _, begin with a letter, and not end with _"
+        )
+        .as_str(),
+    )
 }
 
 /// The scratch space of a gateway.

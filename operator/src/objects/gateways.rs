@@ -23,6 +23,8 @@ use crate::workers::hash;
 
 /// The entry with the password of the superuser.
 pub const PASSWORD: &str = "password";
+/// The entry beside the certificates that lists the databases. It is always there, so a new database restarts no gateway.
+pub const DATABASES: &str = "databases";
 const CONTAINER: &str = "kv-sql";
 const TLS_FOLDER: &str = "/etc/kv-sql/tls";
 const PASSWORD_FOLDER: &str = "/etc/kv-sql/admin";
@@ -48,7 +50,7 @@ fn pod_labels(cluster: &KvCluster) -> BTreeMap<String, String> {
     ])
 }
 
-/// Returns the Service. A cancel request is a connection of its own, so it keeps each client with one gateway.
+/// Returns the Service. It keeps each client with one gateway, because those of 0.2.0 do not pass cancel requests on.
 #[must_use]
 pub fn service(cluster: &KvCluster) -> Service {
     let spec = ServiceSpec {
@@ -214,9 +216,12 @@ fn arguments(cluster: &KvCluster, sql: &Sql, platform: Platform) -> Vec<String> 
         .map(|bytes| bytes / 10 * 9);
     let scratch =
         bytes.map(|bytes| [format!("--scratch-dir={SCRATCH_FOLDER}"), format!("--scratch-bytes={bytes}")]);
+    let databases =
+        (!cluster.runs_earlier_version()).then(|| format!("--databases-file={TLS_FOLDER}/{DATABASES}"));
     fixed
         .into_iter()
         .chain(files.into_iter().map(|(flag, file)| format!("--{flag}-file={TLS_FOLDER}/{file}")))
         .chain(scratch.into_iter().flatten())
+        .chain(databases)
         .collect()
 }

@@ -98,7 +98,13 @@ pub fn gateways_of(cluster: &str) -> String {
     format!("{cluster}-sql")
 }
 
-/// Returns the name of the Secret with their certificates.
+/// Returns the name of the Secret with the login for a database.
+#[must_use]
+pub fn database_secret(cluster: &KvCluster, database: &str) -> String {
+    format!("{}-db-{}", gateways(cluster), database.replace('_', "-"))
+}
+
+/// Returns the name of the Secret with the certificates of the gateways, and with their list of databases.
 #[must_use]
 pub fn gateway_secret(cluster: &KvCluster) -> String {
     format!("{}-tls", gateways(cluster))

@@ -10,7 +10,7 @@ use super::keyring::Keyring;
 use super::secret::{self, PAIR, SERVER_PAIR};
 use super::worker::Signer;
 use crate::error::Error;
-use crate::objects::gateways::metadata;
+use crate::objects::gateways::{DATABASES, metadata};
 use crate::objects::names;
 
 /// Returns their grant. No KvAccess can have its name, or its prefix.
@@ -24,7 +24,12 @@ pub(super) fn grant() -> pb::Grant {
 }
 
 impl Security<'_> {
-    pub(super) async fn keep_gateways(self, keyring: &Keyring, trust: &Trust) -> Result<(), Error> {
+    pub(super) async fn keep_gateways(
+        self,
+        keyring: &Keyring,
+        trust: &Trust,
+        databases: String,
+    ) -> Result<(), Error> {
         let (live, cluster) = (self.live, self.live.cluster);
         if cluster.spec.sql.is_none() {
             return Ok(());
@@ -36,6 +41,7 @@ impl Security<'_> {
         let mut entries = signer.entries(PAIR, GATEWAY, &Purpose::Client)?;
         entries.extend(signer.entries(SERVER_PAIR, &name, &Purpose::Server(hosts))?);
         entries.extend(signer.authorities(live).await);
+        entries.insert(DATABASES, databases);
         secret::write(live, found.as_ref(), metadata(cluster, tls_name), entries).await.map(drop)
     }
 }

@@ -10,6 +10,7 @@
 //!   files          the Secrets of members; custom adds the user's certificates, and client_authorities their overlap
 //!   administrator  an administrator's certificate on request; worker has those of the pods that run kvctl
 //!   gateways       the certificates and the grant of the SQL gateways; superuser has their password and URI
+//!   databases      the Secrets of the databases in the spec
 //!   policy         the policy of the cluster, with grants and the token issuer
 //!   report         the status
 //! ```
@@ -18,6 +19,7 @@ mod administrator;
 pub mod cleanup;
 mod client_authorities;
 mod custom;
+mod databases;
 mod dial;
 mod files;
 mod gateways;
@@ -143,7 +145,9 @@ impl Security<'_> {
         let custom = self.custom(stored, &trust, outcome).await;
         let is_kept = self.keep_files(stored, &keyring, &trust, &custom, outcome).await;
         outcome.note(self.keep_administrator(&keyring, &trust).await);
-        outcome.note(self.keep_gateways(&keyring, &trust).await);
+        let databases = self.keep_databases(&keyring, outcome).await;
+        let databases = outcome.note(databases).unwrap_or_default();
+        outcome.note(self.keep_gateways(&keyring, &trust, databases).await);
         let kept = self.keep_superuser(&keyring, outcome).await;
         outcome.note(kept);
         report::add(self, &keyring, &trust, &custom, outcome);

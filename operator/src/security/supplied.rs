@@ -58,7 +58,7 @@ pub(super) fn password_in(secret: &Secret) -> Result<Option<String>, String> {
     let Some(bytes) = secret.data.as_ref().and_then(|data| data.get(PASSWORD)) else { return Ok(None) };
     let text = user_input::file_text(&bytes.0).map_err(|why| format!("{PASSWORD} cannot be read: {why}"))?;
     let text = text.trim_end_matches(['\r', '\n']);
-    if text.len() > MOST_PASSWORD_BYTES || text.contains(['\r', '\n']) {
+    if text.len() > MOST_PASSWORD_BYTES || text.contains(['\r', '\n', '\0']) {
         return Err(format!("{PASSWORD} must be one line of text, with at most {MOST_PASSWORD_BYTES} bytes"));
     }
     Ok((!text.is_empty()).then(|| text.to_owned()))

@@ -166,3 +166,61 @@ async fn gateways_trust_the_server_certificate_that_members_show() {
         assert!(entry(&world, FILES, "ca.crt").contains(&company.pair().certificate));
     }
 }
+
+#[tokio::test]
+async fn each_database_gets_a_secret_and_a_line_without_a_restart() {
+    const SHOP: &str = "/api/v1/namespaces/shop/secrets/kv-sql-db-web-shop";
+    const BLOG: &str = "/api/v1/namespaces/shop/secrets/kv-sql-db-blog";
+    let (world, _node) = one_member(json!({ "sql": {} })).await;
+    let list = async |databases: Value| {
+        edit(&world, CLUSTER, |cluster| cluster["spec"]["sql"]["databases"] = databases.clone());
+        pass(&world).await;
+        entry(&world, FILES, "databases")
+    };
+    assert_eq!(list(json!([])).await, "");
+    let pod = || world.api.get(DEPLOYMENT).unwrap()["spec"]["template"].take();
+    let before = pod();
+    assert!(before.to_string().contains("--databases-file=/etc/kv-sql/tls/databases"));
+
+    let both = json!([{ "name": "web_shop" }, { "name": "blog", "owner": "web_shop" }]);
+    let (lines, password) = (list(both.clone()).await, entry(&world, SHOP, "password"));
+    assert_eq!(lines, format!("web_shop web_shop {password}\nblog web_shop {password}\n"));
+    assert_eq!(
+        entry(&world, BLOG, "uri"),
+        format!(
+            "postgresql://web_shop:{password}@kv-sql.shop.svc:5432/blog?sslmode=verify-full&channel_binding=require"
+        )
+    );
+    assert_eq!(entry(&world, BLOG, "ca.crt"), entry(&world, SUPERUSER, "ca.crt"));
+    assert_ne!(password, entry(&world, SUPERUSER, "password"));
+
+    assert_eq!(list(json!([])).await, "");
+    assert_eq!(list(both).await, lines, "the password of an entry that comes back is new");
+    assert_eq!(pod(), before);
+
+    let supplied = json!([{ "name": "mine", "passwordSecret": "mine" }, { "name": "web_shop" }]);
+    assert_eq!(list(supplied.clone()).await, format!("web_shop web_shop {password}\n"));
+    assert_eq!(trouble(&world), json!("InvalidSecret"));
+    world.api.put(USERS, &json!({ "data": { "password": ByteString("two words\n".into()) } }));
+    assert!(list(supplied).await.starts_with("mine mine two words\n"));
+}
+
+#[tokio::test]
+async fn databases_wait_until_all_gateways_are_upgraded() {
+    let (world, node) = one_member(json!({ "sql": {} })).await;
+    let lines = async || {
+        pass(&world).await;
+        pass(&world).await;
+        entry(&world, FILES, "databases").lines().count()
+    };
+    node.change(|status| status.version = "0.2.0".to_owned());
+    lines().await;
+    edit(&world, CLUSTER, |cluster| cluster["spec"]["sql"]["databases"] = json!([{ "name": "shop" }]));
+    assert_eq!(lines().await, 0);
+    assert!(!world.api.get(DEPLOYMENT).unwrap().to_string().contains("databases-file"));
+    node.change(|status| status.version = "0.3.0".to_owned());
+    roll_out(&world, 1);
+    assert_eq!(lines().await, 0);
+    roll_out(&world, 2);
+    assert_eq!(lines().await, 1);
+}

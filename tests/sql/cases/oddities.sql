@@ -156,8 +156,6 @@ DO $$ BEGIN END $$;
 -- unsupported
 CALL p();
 -- unsupported
-NOTIFY a;
--- unsupported
 LOAD 'x';
 -- unsupported
 CLUSTER t USING t_pkey;

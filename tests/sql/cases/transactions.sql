@@ -168,10 +168,6 @@ PREPARE TRANSACTION 'x';
 -- unsupported
 LOCK TABLE t;
 -- unsupported
-LISTEN channel;
--- unsupported
-NOTIFY channel;
--- unsupported
 DO $$ BEGIN END $$;
 -- unsupported
 EXPLAIN ANALYZE SELECT 1;

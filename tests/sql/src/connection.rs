@@ -40,12 +40,17 @@ impl Connection {
 
     /// Connects as any user, without a password.
     pub async fn open_as(user: &str, address: SocketAddr) -> io::Result<Self> {
+        Self::open_in("postgres", user, address).await
+    }
+
+    /// Like [`Connection::open_as`], for any database.
+    pub async fn open_in(database: &str, user: &str, address: SocketAddr) -> io::Result<Self> {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
         let mut connection = Self { socket, received: BytesMut::new(), key: Bytes::new() };
         let mut startup = BytesMut::new();
         frontend::startup_message(
-            [("user", user), ("database", "postgres"), ("TimeZone", "UTC")],
+            [("user", user), ("database", database), ("TimeZone", "UTC")],
             &mut startup,
         )?;
         match connection.exchange(&startup).await?.failure {
@@ -134,7 +139,8 @@ impl Connection {
         }
     }
 
-    async fn message(&mut self) -> io::Result<(u8, Bytes)> {
+    /// Reads the kind and the body of the next message.
+    pub async fn message(&mut self) -> io::Result<(u8, Bytes)> {
         loop {
             if let Some(message) = split_message(&mut self.received) {
                 return Ok(message);

@@ -43,7 +43,7 @@ impl Site {
         let mut command = Command::new(program("psql"));
         command.env_clear().env("HOME", self.folder.path()).args(["-XAtw", "-c", sql]).kill_on_drop(true);
         command.arg(format!(
-            "host=127.0.0.1 port={port} user=app password=pässword sslmode=verify-full sslrootcert={} {options}",
+            "host=127.0.0.1 port={port} dbname=postgres user=app password=pässword sslmode=verify-full sslrootcert={} {options}",
             authority.display()
         ));
         command

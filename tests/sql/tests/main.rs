@@ -5,6 +5,7 @@
 mod builds;
 mod commits;
 mod copy;
+mod databases;
 mod dependencies;
 mod drops;
 mod explain;

@@ -103,6 +103,11 @@ const FORBIDDEN: &[&str] = &[
     "ALTER SCHEMA closed RENAME TO open",
     "ALTER SCHEMA closed OWNER TO app",
     "COMMENT ON SCHEMA closed IS ''",
+    "ALTER DATABASE postgres IS_TEMPLATE true",
+    "ALTER DATABASE postgres SET work_mem = '8MB'",
+    "ALTER DATABASE postgres OWNER TO app",
+    "ALTER DATABASE template1 RENAME TO other",
+    "COMMENT ON DATABASE postgres IS ''",
     "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'postgres'",
 ];
 
@@ -154,7 +159,9 @@ async fn each_statement_needs_its_privileges() {
 #[test]
 fn the_cases_have_every_kind_of_statement() {
     let harmless = "TransactionStmt VariableShowStmt ConstraintsSetStmt ClosePortalStmt DeallocateStmt DiscardStmt \
-        VacuumStmt CheckPointStmt UnlistenStmt";
+        VacuumStmt CheckPointStmt ListenStmt UnlistenStmt NotifyStmt";
+    // These cannot run in a transaction block, so `cases/databases.sql` tries them without their privileges.
+    let elsewhere = ["CreatedbStmt", "DropdbStmt"];
     let statements = CASES.iter().chain(OWN_CASES).map(|(sql, _)| *sql).chain(FORBIDDEN.iter().copied());
     let trees = statements
         .flat_map(|sql| sql_bind::parse(sql).unwrap())
@@ -170,7 +177,10 @@ fn the_cases_have_every_kind_of_statement() {
     let kinds = BTreeSet::from_iter(words.filter(|word| word.ends_with("Stmt")));
     assert!(kinds.len() > 30, "{kinds:?}");
     for kind in kinds {
-        assert!(covered.contains(kind) || harmless.split(' ').any(|known| known == kind), "{kind}");
+        assert!(
+            covered.contains(kind) || harmless.split(' ').chain(elsewhere).any(|known| known == kind),
+            "{kind}"
+        );
     }
 }
 

@@ -24,6 +24,7 @@ impl<'p> SystemScan<'p> {
     }
 
     async fn compute(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        self.table.gather(cx.environment).await?;
         let rows = match self.key {
             Some(key) => {
                 let values = cx.eval_all(&key.values).await?;

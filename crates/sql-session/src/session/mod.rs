@@ -37,13 +37,14 @@ use self::step::{Action, Skip, Step};
 pub(crate) use self::transaction::{Block, Ending, Savepoint};
 use crate::client::interruptible;
 use crate::large_values::LargeValues;
+use crate::notify::Outbox;
 use crate::output::Output;
 use crate::portal::Portal;
 use crate::scope::{Identity, Scope};
 use crate::sequences::SequenceValues;
 use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
-use crate::{Client, Gateway, Login, activity, role};
+use crate::{Client, Gateway, Login, activity, lock, role};
 
 pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
 
@@ -95,7 +96,11 @@ impl Session {
     /// Starts a session. [`Session::flush`] then tells the client its settings, and that the session is ready.
     pub fn new(gateway: Arc<Gateway>, client: Arc<dyn Client>, login: Login) -> Result<Self> {
         let budget = gateway.budget.for_session();
-        let settings = Settings::new(&login, gateway.connections, &budget)?;
+        let (catalog, home) = (gateway.database.latest_catalog(), login.database);
+        let database = catalog
+            .database(home)
+            .map_err(|_| error!(INVALID_CATALOG_NAME, "the database has been dropped"))?;
+        let settings = Settings::new(&login, database, gateway.connections, &budget)?;
         let mut output = Output::new(&budget);
         settings
             .current
@@ -105,6 +110,7 @@ impl Session {
         output.settle();
         let identity = Arc::new(Identity {
             activity: Mutex::new(activity::new(&login, settings.get("application_name")?.1, client.now())),
+            outbox: Mutex::new(Outbox::new(&login, &budget)),
             login,
             client,
             gateway: gateway.clone(),
@@ -129,7 +135,7 @@ impl Session {
         };
         Ok(Self {
             temporary_name: gateway.register(identity.clone()),
-            temporaries: Temporaries::new(&gateway.database, &budget),
+            temporaries: Temporaries::new(&gateway.database, home, &budget),
             statement_time: identity.client.now(),
             source: None,
             // A statement that is interrupted must still be recorded, and the other half is for the statements themselves.
@@ -287,6 +293,9 @@ impl Session {
     fn scope_of(&mut self, role: Oid, mut search_path: Arc<SearchPath>) -> Result<Scope> {
         let transaction = self.transaction()?;
         let (catalog, version) = (transaction.catalog().clone(), transaction.catalog_version());
+        if catalog.lacks_database() {
+            bail!(ADMIN_SHUTDOWN, "terminating connection because its database has been dropped");
+        }
         if let Some(schema) = catalog.temporary_schema() {
             Arc::make_mut(&mut search_path).temporary = Some(schema);
         }
@@ -301,6 +310,7 @@ impl Session {
             transaction_time: self.state.began.unwrap_or(self.statement_time),
             statement_time: self.statement_time,
             cursor_budget: None,
+            activity: Default::default(),
         })
     }
 
@@ -342,5 +352,6 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.gateway.unregister(&self.temporary_name);
+        lock(&self.identity.outbox).close(&self.gateway.listeners);
     }
 }

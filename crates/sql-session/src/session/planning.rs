@@ -16,7 +16,7 @@ use crate::statement::{Bound, Command, Planned, Prepared, Tree, Verb, check_same
 impl Session {
     /// Returns the command for a text if the gateway has it. With `None`, it may have no parameters.
     pub(super) fn cached(&mut self, text: &str, types: Option<&[Type]>) -> Result<Option<Command>> {
-        let plans = match self.gateway.cache.get(text) {
+        let plans = match self.gateway.cache.get(self.identity.login.database, text) {
             None => return Ok(None),
             Some(Entry::Control(tree)) => return Ok(Some(Command::Utility(tree))),
             Some(Entry::Plans(plans)) => plans,
@@ -43,14 +43,14 @@ impl Session {
     pub(super) fn utility_command(&self, tree: Tree) -> Command {
         let tree = Arc::new(tree);
         if let Some(NodeEnum::TransactionStmt(_)) = tree.node.node {
-            self.gateway.cache.put(&tree.text, Entry::Control(tree.clone()));
+            self.gateway.cache.put(self.identity.login.database, &tree.text, Entry::Control(tree.clone()));
         }
         Command::Utility(tree)
     }
 
     pub(super) fn share(&self, text: &str, types: &[Type], planned: &Arc<Planned>) {
         if planned.is_reusable() {
-            self.gateway.cache.add_plan(text, types, planned);
+            self.gateway.cache.add_plan(self.identity.login.database, text, types, planned);
         }
     }
 

@@ -39,6 +39,7 @@ impl Session {
         }
         self.identity.client.note(Event::Replay);
         self.receiving = None;
+        self.rewind_notifications();
         let state = std::mem::replace(&mut self.state, state.clone());
         let portals = std::mem::replace(&mut self.portals, held_cursors(portals));
         if self.output.replay() == Replay::Done {

@@ -195,6 +195,7 @@ impl Session {
             self.state.reported = values.clone();
         }
         self.show_idle();
+        self.push_notifications();
         lock(&self.identity.large_values).sweep();
         self.output.push(Response::ReadyForQuery(match self.state.block {
             Block::None | Block::Implicit => TransactionStatus::Idle,

@@ -30,6 +30,8 @@ pub(crate) struct Savepoint {
     pub name: String,
     pub mark: Mark,
     pub settings: Saved,
+    /// How many things the transaction had done about notifications.
+    pub notifications: usize,
     pub _memory: Arc<Reservation>,
 }
 
@@ -81,6 +83,9 @@ impl Session {
                 Box::pin(sql_schema::before_commit(transaction)).await?;
             }
         }
+        if self.notification_count() > 0 {
+            Box::pin(self.prepare_notifications()).await?;
+        }
         Ok(Ending { commits: true, tag, chains, job: None })
     }
 
@@ -120,6 +125,9 @@ impl Session {
             result?;
             self.identity.client.note(Event::Commit);
         }
+        if self.notification_count() > 0 {
+            Box::pin(self.commit_notifications()).await;
+        }
         self.state.settings.commit();
         self.portals.retain(|_, portal| portal.lifetime != Lifetime::Transaction);
         self.portals.values_mut().for_each(|portal| (portal.lifetime, portal.depth) = (Lifetime::Session, 0));
@@ -138,6 +146,7 @@ impl Session {
 
     fn leave_transaction(&mut self) {
         self.transaction = None;
+        self.undo_notifications(0);
         let state = &mut self.state;
         (state.block, state.began, state.has_queried, state.has_written) = (Block::None, None, false, false);
         state.savepoints = Vec::new();
@@ -161,6 +170,7 @@ impl Session {
         if let Some(transaction) = &mut self.transaction {
             transaction.roll_back_to(savepoint.mark);
         }
+        self.undo_notifications(savepoint.notifications);
         self.state.settings.restore(savepoint.settings.clone());
         self.portals.retain(|_, portal| portal.depth < self.state.savepoints.len());
         self.state.block = Block::Explicit;

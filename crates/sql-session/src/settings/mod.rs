@@ -1,5 +1,6 @@
 //! The settings of a session. Like rows, they return to their earlier values when a transaction is rolled back.
 
+mod databases;
 mod definitions;
 mod kind;
 
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
-use sql_catalog::SearchPath;
+use sql_catalog::{Database, SearchPath};
 use sql_functions::Setting;
 use sql_types::datetime::{self, TimeZone};
 use sql_types::{Budget, Error, Reservation, Result, Severity, bail, error};
@@ -133,7 +134,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub fn new(login: &Login, connections: usize, budget: &Budget) -> Result<Self> {
+    pub fn new(login: &Login, database: &Database, connections: usize, budget: &Budget) -> Result<Self> {
         let mut values = Values {
             texts: OrdMap::new(),
             time_zone: TimeZone::UTC,
@@ -157,6 +158,9 @@ impl Settings {
         let values = Arc::new(values);
         let [current, lasting, committed, initial] = [(); 4].map(|()| values.clone());
         let mut settings = Self { current, lasting, committed, initial, budget: budget.clone() };
+        for (name, value) in databases::defaults(database) {
+            settings.set(name, Some(value), false)?;
+        }
         for (name, value) in &login.settings {
             settings.set(name, Some(value), false)?;
         }

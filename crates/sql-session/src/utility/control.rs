@@ -31,6 +31,7 @@ impl Session {
                     name: name.to_owned(),
                     mark: self.transaction()?.mark(),
                     settings: self.state.settings.save(),
+                    notifications: self.notification_count(),
                     _memory: Arc::new(reserve(&self.identity.budget, SAVEPOINT_BYTES)?),
                 };
                 self.state.savepoints.push(savepoint);

@@ -9,6 +9,7 @@ use sql_types::{Error, Result, bail, error};
 
 use super::{constant_text, contents, is_on, options};
 use crate::Session;
+use crate::notify::Action;
 use crate::scope::Scope;
 
 const ANALYZE_OPTIONS: [&str; 3] = ["buffer_usage_limit", "skip_locked", "verbose"];
@@ -44,7 +45,7 @@ impl Session {
                 self.state.sequences = Default::default();
                 self.state.settings.reset_all()?;
                 self.state.settings.set("role", None, false)?;
-                "DISCARD ALL"
+                self.at_commit(Action::Unlisten(None), "DISCARD ALL")?
             }
         })
     }

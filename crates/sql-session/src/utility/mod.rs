@@ -5,6 +5,7 @@ mod control;
 mod copy;
 mod copy_options;
 mod cursor;
+mod database;
 mod explain;
 mod maintenance;
 mod prepare;
@@ -19,7 +20,9 @@ use sql_types::{Error, Result, Type, Value, bail};
 use sql_wire::Column;
 
 use crate::Session;
+use crate::notify::Action;
 use crate::portal::{Lifetime, Progress, Rows, Source, Tag};
+use crate::scope::Scope;
 use crate::session::{Block, CopyIn, Ending};
 use crate::settings::boolean;
 use crate::statement::{Tree, Verb};
@@ -54,9 +57,17 @@ impl Session {
             NodeEnum::DeallocateStmt(statement) => self.deallocate(statement)?,
             NodeEnum::DiscardStmt(statement) => self.discard(statement.target())?,
             NodeEnum::VacuumStmt(statement) => self.vacuum(statement)?,
-            // All that has been committed is durable, and no session listens.
+            // All that has been committed is durable.
             NodeEnum::CheckPointStmt(_) => "CHECKPOINT",
-            NodeEnum::UnlistenStmt(_) => "UNLISTEN",
+            NodeEnum::NotifyStmt(it) => {
+                self.at_commit(Action::notify(&it.conditionname, &it.payload)?, "NOTIFY")?
+            }
+            NodeEnum::ListenStmt(it) => self.at_commit(Action::Listen(it.conditionname.clone()), "LISTEN")?,
+            NodeEnum::UnlistenStmt(it) => {
+                let channel = Some(it.conditionname.clone()).filter(|channel| !channel.is_empty());
+                self.at_commit(Action::Unlisten(channel), "UNLISTEN")?
+            }
+            NodeEnum::AlterDatabaseSetStmt(statement) => self.set_for_database(statement, tree)?,
             NodeEnum::CallStmt(call) if check::calls(call, "kv_check") => {
                 return self.check_tables(call).await;
             }
@@ -109,19 +120,24 @@ impl Session {
         })
     }
 
-    async fn change_schema(
-        &mut self,
-        tree: &Tree,
-        parameters: &[Value],
-        parameter_types: &[Type],
-    ) -> Result<Outcome> {
+    fn begin_schema_change(&mut self, tree: &Tree) -> Result<Scope> {
         if self.state.settings.current.is_read_only {
             let name = command_name(tree.own_text());
             bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {name} in a read-only transaction");
         }
         self.transaction()?.check_may_write()?;
         (self.state.has_queried, self.state.has_written) = (true, true);
-        let (scope, temporary_schema, mut notices) = (self.scope()?, self.temporary_name.clone(), Vec::new());
+        self.scope()
+    }
+
+    async fn change_schema(
+        &mut self,
+        tree: &Tree,
+        parameters: &[Value],
+        parameter_types: &[Type],
+    ) -> Result<Outcome> {
+        let (scope, temporary_schema, mut notices) =
+            (self.begin_schema_change(tree)?, self.temporary_name.clone(), Vec::new());
         let cursors = self.portals.values().filter(|portal| portal.lifetime != Lifetime::Session);
         let open_tables = Vec::from_iter(cursors.flat_map(|cursor| cursor.tables.iter().copied()));
         let request = sql_schema::Request {
@@ -141,6 +157,12 @@ impl Session {
                 return Ok(Outcome::Ends(Ending { commits: true, tag: None, chains: false, job }));
             }
             Ok(sql_schema::Outcome::Done(tag)) => Ok(Outcome::Done(Tag::Plain(tag.into()))),
+            Ok(sql_schema::Outcome::Commits(tag)) => Ok(Outcome::Ends(Ending {
+                commits: true,
+                tag: Some(Tag::Plain(tag.into())),
+                chains: false,
+                job: None,
+            })),
             Err(error) => Err(error),
         };
         notices.iter().for_each(|notice| self.notify(notice));

@@ -81,7 +81,7 @@ impl Session {
 }
 
 /// Returns the arguments of `SET` as one text.
-fn value_of(name: &str, arguments: &[Node]) -> Result<String> {
+pub(super) fn value_of(name: &str, arguments: &[Node]) -> Result<String> {
     let has_names = name.eq_ignore_ascii_case("search_path");
     if arguments.len() > 1 && !has_names && !name.eq_ignore_ascii_case("datestyle") {
         bail!(INVALID_PARAMETER_VALUE, "SET {name} takes only one argument");

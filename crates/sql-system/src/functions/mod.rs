@@ -2,6 +2,7 @@
 
 mod definitions;
 mod keywords;
+mod notifications;
 mod objects;
 mod privileges;
 mod session;
@@ -15,6 +16,7 @@ use sql_types::{Error, Field, Oid, Result, Type, Value};
 pub static FUNCTIONS: &[&[Function]] = &[
     definitions::FUNCTIONS,
     keywords::FUNCTIONS,
+    notifications::FUNCTIONS,
     objects::FUNCTIONS,
     privileges::FUNCTIONS,
     session::FUNCTIONS,

@@ -26,7 +26,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
     stable("obj_description", &[OID], TEXT, object_description),
     stable("obj_description", &[OID, NAME], TEXT, object_description),
     stable("col_description", &[OID, INT4], TEXT, column_description),
-    stable("shobj_description", &[OID, NAME], TEXT, null),
+    stable("shobj_description", &[OID, NAME], TEXT, |call, arguments| {
+        let database = call.environment.catalog().database(oid(&arguments[0])?).ok();
+        let is_meant = arguments[1].as_text()? == "pg_database";
+        Ok(database.filter(|_| is_meant).and_then(|database| database.comment.as_ref()).value())
+    }),
     stable("pg_table_is_visible", &[OID], BOOL, is_relation_visible),
     stable("pg_type_is_visible", &[OID], BOOL, is_type_visible),
     stable("pg_function_is_visible", &[OID], BOOL, |_, arguments| {

@@ -11,7 +11,6 @@ use crate::procedure::Procedure;
 use crate::relation::{Relation, Source};
 use crate::role;
 use crate::table::Cell;
-use crate::tables::DATABASE;
 
 /// Declares functions for each way to name their object: for the user, and for a role by its name or id.
 macro_rules! inquiries {
@@ -46,10 +45,9 @@ const COLUMN: &[&str] = &["SELECT", "INSERT", "UPDATE", "REFERENCES"];
 /// What a privilege is asked for.
 #[derive(Clone, Copy)]
 enum Target {
-    /// A relation or a schema of the catalog.
+    /// A relation, a schema or a database of the catalog.
     Object(Oid),
     SystemTable,
-    Database,
     Role(Oid),
     /// A type or a function, which everybody may use.
     Public,
@@ -63,7 +61,6 @@ impl Target {
             _ if is_passed_on => false,
             Self::Object(id) => catalog.allows(role, id, Privileges::named(privilege).unwrap_or_default()),
             Self::SystemTable => privilege == "SELECT",
-            Self::Database => privilege != "CREATE" || catalog.creates_schemas(role),
             Self::Role(other) => catalog.acts_for(role, other),
             Self::Public => true,
         }
@@ -151,11 +148,12 @@ fn schema(call: Call<'_>, object: &[Value]) -> Result<Option<Target>> {
 }
 
 fn database(call: Call<'_>, object: &[Value]) -> Result<Option<Target>> {
-    match &object[0] {
-        Value::Text(name) if &**name == call.environment.database() => Ok(Some(Target::Database)),
-        Value::Text(name) => bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist"),
-        id => Ok((oid(id)? == DATABASE).then_some(Target::Database)),
-    }
+    let catalog = call.environment.catalog();
+    let found = match &object[0] {
+        Value::Text(name) => Some(catalog.database_named(name)?),
+        id => catalog.database(oid(id)?).ok(),
+    };
+    Ok(found.map(|database| Target::Object(database.id)))
 }
 
 fn ty(call: Call<'_>, object: &[Value]) -> Result<Option<Target>> {

@@ -7,9 +7,6 @@ pub(super) static TABLES: &[SystemTable] = &[
     table!("pg_available_extensions", 12081, {
         name: NAME, default_version: TEXT, installed_version: TEXT, comment: TEXT,
     }),
-    table!("pg_db_role_setting", 2964, {
-        setdatabase: OID, setrole: OID, setconfig: [TEXT],
-    }),
     table!("pg_default_acl", 826, {
         oid: OID, defaclrole: OID, defaclnamespace: OID, defaclobjtype: CHAR, defaclacl: [TEXT],
     }),
@@ -75,9 +72,6 @@ pub(super) static TABLES: &[SystemTable] = &[
     }),
     table!("pg_seclabel", 3596, {
         objoid: OID, classoid: OID, objsubid: INT4, provider: TEXT, label: TEXT,
-    }),
-    table!("pg_shdescription", 2396, {
-        objoid: OID, classoid: OID, description: TEXT,
     }),
     table!("pg_statistic_ext", 3381, {
         oid: OID, stxrelid: OID, stxname: NAME, stxnamespace: OID, stxowner: OID, stxkeys: INT2VECTOR,

@@ -5,7 +5,7 @@ mod empty;
 mod information_schema;
 mod pg_catalog;
 
-pub(crate) use pg_catalog::{COLLATIONS, DATABASE, Description, class};
+pub(crate) use pg_catalog::{COLLATIONS, Description, class};
 
 use crate::SystemTable;
 
@@ -14,6 +14,7 @@ pub(crate) static ALL: &[&[SystemTable]] = &[
     pg_catalog::constraints::TABLES,
     pg_catalog::types::TABLES,
     pg_catalog::objects::TABLES,
+    pg_catalog::databases::TABLES,
     pg_catalog::server::TABLES,
     pg_catalog::views::TABLES,
     information_schema::relations::TABLES,

@@ -17,6 +17,7 @@ mod series;
 mod setval;
 mod snapshots;
 mod temporaries;
+mod watches;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -53,7 +54,7 @@ use snapshots::Snapshots;
 pub use temporaries::Temporaries;
 pub(crate) use temporaries::{Revision, Stamp};
 
-/// The database as one gateway sees it. Clones are cheap.
+/// The stored data of all databases as one gateway sees it. Clones are cheap.
 #[derive(Clone)]
 pub struct Database(Arc<Shared>);
 
@@ -110,7 +111,7 @@ impl Database {
         self.0.gateway
     }
 
-    /// Begins a transaction with the cached catalog. Its first read chooses the snapshot.
+    /// Begins a transaction with the cached catalog of all databases. Its first read chooses the snapshot.
     #[must_use]
     pub fn begin(&self, budget: &Budget) -> Transaction {
         Transaction::new(self.clone(), None, budget, None)

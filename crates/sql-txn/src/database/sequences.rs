@@ -338,7 +338,7 @@ impl Database {
             return Ok((read, self.catalogs().still(catalog.version())));
         }
         // The descriptor lies in another range, but unlike the version it stays the same through other schema changes.
-        let descriptor = keys::descriptor(source.id);
+        let descriptor = catalog.key_of(source.id);
         let written = self.store().get(descriptor.clone(), Some(read.moment.timestamp)).await?.written;
         Ok((read, Condition::Written(descriptor, written)))
     }

@@ -28,6 +28,8 @@ pub struct Temporaries(Arc<Mutex<State>>);
 
 struct State {
     database: Database,
+    /// The id of the session's database.
+    home: Oid,
     /// The number of the session in its gateway. It takes another one after its rows were discarded.
     session: u64,
     present: Revision,
@@ -56,6 +58,7 @@ pub(crate) struct Revision {
 
 /// The temporary objects as a try of a transaction has found them.
 pub(crate) struct Stamp {
+    pub home: Oid,
     session: u64,
     revision: u64,
     pub catalog: Option<Arc<Catalog>>,
@@ -72,13 +75,14 @@ impl Stamp {
 }
 
 impl Temporaries {
-    /// Returns those of a new session, which count against its budget.
+    /// Returns those of a new session in the database `home`, which count against its budget.
     #[must_use]
-    pub fn new(database: &Database, budget: &Budget) -> Self {
+    pub fn new(database: &Database, home: Oid, budget: &Budget) -> Self {
         let (present, doubtful, numbered, positions) = Default::default();
         let (database, session, memory) = (database.clone(), database.register_session(), budget.reserve());
         Self(Arc::new(Mutex::new(State {
             database,
+            home,
             session,
             present,
             doubtful,
@@ -88,7 +92,7 @@ impl Temporaries {
         })))
     }
 
-    /// Like [`Database::begin`], for a transaction that sees these objects, and may change them.
+    /// Like [`Database::begin`], for a transaction that sees only the session's database, with these objects.
     #[must_use]
     pub fn begin(&self, budget: &Budget, host: Option<Arc<dyn Host>>) -> Transaction {
         let database = lock(&self.0).database.clone();
@@ -112,9 +116,9 @@ impl Temporaries {
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
-        let State { session, present, doubtful, .. } = &*lock(&self.0);
+        let State { home, session, present, doubtful, .. } = &*lock(&self.0);
         let (revision, catalog, bytes) = (present.number, present.catalog.clone(), present.bytes);
-        Stamp { session: *session, revision, catalog, bytes, is_doubtful: !doubtful.is_empty() }
+        Stamp { home: *home, session: *session, revision, catalog, bytes, is_doubtful: !doubtful.is_empty() }
     }
 
     /// Returns whether the value of the record is that of a stamp. Otherwise the objects become what the record says.

@@ -133,6 +133,9 @@ impl Attempt {
         let budget = &workspace.budget;
         let (limits, stamp) = (database.limits(), temporaries.map(Temporaries::stamp));
         let mut base = picked.clone().tracked(budget);
+        if let Some(stamp) = &stamp {
+            base = base.seen_from(stamp.home);
+        }
         if let Some(part) = stamp.as_ref().and_then(|stamp| stamp.catalog.as_ref()) {
             base = base.with_temporaries_of(part);
         }

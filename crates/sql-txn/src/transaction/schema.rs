@@ -85,7 +85,7 @@ impl Transaction {
         let (bytes, is_temporary) = (memory_of(&descriptor), self.catalog().would_be_temporary(&object));
         let most = self.database.limits().value_bytes;
         if !is_temporary {
-            self.put(keys::descriptor(object.id()), descriptor)?;
+            self.put(self.catalog().key_for(&object), descriptor)?;
         } else if descriptor.len() > most {
             bail!(
                 PROGRAM_LIMIT_EXCEEDED,
@@ -102,9 +102,9 @@ impl Transaction {
         self.edit(object.id(), Some(object), is_temporary, bytes)
     }
 
-    /// Records the passwords of the first superuser's file. Like that role, they can be written while the disks are full.
-    pub fn put_file_passwords(&mut self, passwords: &FilePasswords) -> Result<()> {
-        self.set(keys::FILE_PASSWORDS.into(), Some(passwords.encode()?))
+    /// Records the passwords that a file has had. Like a role, they can be written while the disks are full.
+    pub fn put_file_passwords(&mut self, key: Bytes, passwords: &FilePasswords) -> Result<()> {
+        self.set(key, Some(passwords.encode()?))
     }
 
     /// Removes a descriptor.
@@ -115,9 +115,21 @@ impl Transaction {
         }
         let is_temporary = self.catalog().is_temporary(id);
         if !is_temporary {
-            self.set(keys::descriptor(id), Object::tombstone(id))?;
+            self.set(self.catalog().key_of(id), Object::tombstone(id))?;
         }
         self.edit(id, None, is_temporary, 0)
+    }
+
+    /// Deletes whatever is stored in place of a built-in object.
+    pub fn restore_built_in(&mut self, object: Object) -> Result<()> {
+        self.delete(self.catalog().key_for(&object))?;
+        self.edit(object.id(), Some(object), false, 0)
+    }
+
+    /// Lets the rest of this try see and change another database, in order to fill or to empty that. It must not have
+    /// changed the schema yet, and its session must run nothing else in it.
+    pub fn enter_database(&mut self, database: Oid) {
+        self.this.base = self.this.base.clone().with_temporaries_of(&Catalog::new()).seen_from(database);
     }
 
     /// Leaves a job that deletes all keys with this prefix after the commit.

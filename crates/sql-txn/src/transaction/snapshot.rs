@@ -47,6 +47,10 @@ impl Transaction {
         let held = self.database.old_snapshot(timestamp).await?;
         let (present, base) =
             (catalogs.reach(now).await?, catalogs.stored_at(timestamp).await.map_err(too_old)?);
+        let [present, base] = [present, base].map(|catalog| Arc::new(catalog.seen_like(self.catalog())));
+        if base.lacks_database() {
+            return Err(missing());
+        }
         // The session only has its temporary objects as they are now.
         self.temporaries = None;
         self.this = Attempt::new(&self.database, None, &self.workspace, &base);

@@ -32,7 +32,7 @@ pub struct Date(pub i32);
 pub struct Time(pub i64);
 
 /// Microseconds since 2000-01-01 00:00:00. The smallest and the largest number are the infinities.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Timestamp(pub i64);
 
 /// A duration in three parts, because months and days differ in length.

@@ -26,9 +26,13 @@ pub struct Sql {
 impl Sql {
     /// Copies what an application needs from the Secret of the gateways.
     pub async fn of(namespace: &Namespace) -> Result<Self, Box<dyn Error>> {
+        Self::from_secret(namespace, "secret/kv-sql").await
+    }
+
+    async fn from_secret(namespace: &Namespace, secret: &str) -> Result<Self, Box<dyn Error>> {
         let entry = async |name: &str| {
             let content = format!("go-template={{{{index .data {name:?} | base64decode}}}}");
-            namespace.kubectl(&["get", "secret/kv-sql", "-o", &content]).await
+            namespace.kubectl(&["get", secret, "-o", &content]).await
         };
         let mut sql =
             Self { uri: entry("uri").await?, authority: NamedTempFile::new()?, address: String::new() };
@@ -156,15 +160,27 @@ mod concurrent_short {
     #[tokio::test]
     async fn tables_outlive_their_gateways() {
         scene("gateways", async |namespace| {
-            let cluster = KvCluster::with_defaults(namespace, 1, "sql: {}").await?;
+            let cluster =
+                KvCluster::with_defaults(namespace, 1, "sql: {databases: [{name: web_shop}]}").await?;
             cluster.wait("condition=Ready", 240).await?;
-            let (sql, old) = (Sql::of(namespace).await?, gateways(namespace).await);
+            let (admin, old) = (Sql::of(namespace).await?, gateways(namespace).await);
+            let sql = Sql::from_secret(namespace, "secret/kv-sql-db-web-shop").await?;
+            assert_eq!(
+                sql.query("SELECT user, current_database(), current_setting('is_superuser')").await,
+                "web_shop|web_shop|off"
+            );
             assert_eq!(old.len(), 2, "{old:?}");
             sql.query("CREATE TABLE orders (id serial PRIMARY KEY, item text)").await;
             sql.query("INSERT INTO orders (item) SELECT 'tea' FROM generate_series(1, 100)").await;
             sql.query("CREATE INDEX by_item ON orders (item)").await;
+            assert_eq!(admin.query("SELECT to_regclass('orders') IS NULL").await, "t");
 
-            cluster.patch(r#"{"spec": {"sql": {"resources": {"limits": {"memory": "600Mi"}}}}}"#).await?;
+            // The database and its login outlive the entry too.
+            cluster
+                .patch(
+                    r#"{"spec": {"sql": {"databases": null, "resources": {"limits": {"memory": "600Mi"}}}}}"#,
+                )
+                .await?;
             cluster.wait("condition=Ready", 240).await?;
             for pod in old {
                 namespace.wait(&format!("pod/{pod}"), "delete", 120).await?;

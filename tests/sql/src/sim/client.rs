@@ -8,8 +8,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use futures_util::future::{Either, select};
+use futures_util::task::AtomicWaker;
 use postgres_protocol::message::backend::Message;
 use rand::RngExt;
+use sql_catalog::{DEFAULT_DATABASE, SUPERUSER};
 use sql_session::{Event, Gateway, Login, Pause, Session, Signal};
 use sql_txn::Database;
 use sql_types::datetime::Timestamp;
@@ -73,11 +76,15 @@ struct Socket {
     timeout: Mutex<Option<Duration>>,
     /// Whether computing takes time, and `statement_timeout` applies.
     has_timeouts: bool,
+    /// The signals that it has got.
+    signals: Mutex<Vec<Signal>>,
+    waker: AtomicWaker,
 }
 
 impl Client {
     pub fn connect(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
-        let login = Login { user: "sim".into(), database: "sim".into(), ..Login::default() };
+        let login =
+            Login { user: "sim".into(), role: SUPERUSER, database: DEFAULT_DATABASE, ..Login::default() };
         Self::new(cluster, gateway, login, false)
     }
 
@@ -85,7 +92,8 @@ impl Client {
     pub fn postgres(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
         let login = Login {
             user: "postgres".into(),
-            database: "postgres".into(),
+            role: SUPERUSER,
+            database: DEFAULT_DATABASE,
             is_superuser: true,
             settings: vec![("TimeZone".into(), "UTC".into())],
             process_id: 1,
@@ -94,7 +102,7 @@ impl Client {
         Self::new(cluster, gateway, login, true)
     }
 
-    fn new(cluster: &Cluster, gateway: &Arc<Gateway>, login: Login, has_timeouts: bool) -> Self {
+    pub(super) fn new(cluster: &Cluster, gateway: &Arc<Gateway>, login: Login, has_timeouts: bool) -> Self {
         let socket = Arc::new(Socket {
             cluster: cluster.clone(),
             received: Mutex::default(),
@@ -102,8 +110,10 @@ impl Client {
             next_cancel: Mutex::default(),
             timeout: Mutex::default(),
             has_timeouts,
+            signals: Mutex::default(),
+            waker: AtomicWaker::new(),
         });
-        let login = Login { role: sql_catalog::SUPERUSER, seed: cluster.state().random.random(), ..login };
+        let login = Login { seed: cluster.state().random.random(), ..login };
         Self {
             session: Session::new(gateway.clone(), socket.clone(), login).unwrap(),
             socket,
@@ -119,6 +129,26 @@ impl Client {
     /// Ends the session, as a gateway does when its client leaves.
     pub async fn close(self) {
         self.session.close().await;
+    }
+
+    /// Returns the signals that it has got. Each has only canceled a statement.
+    pub fn signals(&self) -> Vec<Signal> {
+        self.socket.signals.lock().unwrap().clone()
+    }
+
+    /// Stays silent for some time, and returns the notifications that come, or the error that ends the session.
+    pub async fn listen(&mut self, duration: Duration) -> Response {
+        let silence = self.socket.cluster.clock.sleep(duration);
+        if let Either::Left((error, _)) = select(pin!(self.session.send_notifications()), pin!(silence)).await
+        {
+            return Response::Failed(error.state.0.into());
+        }
+        decode(&mut self.socket.received.lock().unwrap())
+    }
+
+    /// Runs a statement that has to end the session, and returns the SQLSTATE.
+    pub async fn run_to_end(&mut self, sql: &str) -> &'static str {
+        self.session.handle(query(sql), false).await.expect_err("the session ends").state.0
     }
 
     /// Cancels the next statement after this time.
@@ -238,6 +268,9 @@ fn decode(received: &mut BytesMut) -> Response {
                 lines.push(values.join("|"));
             }
             Message::CommandComplete(body) => lines.push(body.tag().unwrap().to_owned()),
+            Message::NotificationResponse(body) => {
+                lines.push(format!("{}: {}", body.channel().unwrap(), body.message().unwrap()));
+            }
             Message::ErrorResponse(body) => {
                 let field = |kind| {
                     let field = body.fields().find(|field| Ok(field.type_() == kind)).unwrap().unwrap();
@@ -299,6 +332,7 @@ impl sql_session::Client for Socket {
     }
 
     fn poll_interrupt(&self, context: &mut Context<'_>) -> Poll<Error> {
+        self.waker.register(context.waker());
         let mut cancel = self.cancel.lock().unwrap();
         ready!(cancel.map_or(Poll::Pending, |time| self.cluster.clock.poll_until(time, context)));
         *cancel = None;
@@ -310,7 +344,9 @@ impl sql_session::Client for Socket {
         self.cancel.lock().unwrap().take_if(|time| *time <= now).map_or(Ok(()), |_| Err(cancelled()))
     }
 
-    fn signal(&self, _: Signal) {
+    fn signal(&self, signal: Signal) {
+        self.signals.lock().unwrap().push(signal);
+        self.waker.wake();
         *self.timeout.lock().unwrap() = None;
         *self.cancel.lock().unwrap() = Some(self.cluster.clock.now());
     }

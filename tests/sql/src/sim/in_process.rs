@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, join, select};
 use sql_session::Gateway;
 use sql_txn::Database;
 use sql_types::Budget;
@@ -24,7 +24,8 @@ pub fn run_in_process<T>(
     let database = Database::new(Arc::new(Link::new(&cluster)), cluster.new_scratch(), 1 << 32);
     let gateway = Gateway::new(database.clone(), Budget::new(budget_bytes), 16 << 20, 100);
     let connect = || Client::postgres(&cluster, &gateway);
-    let (test, background) = (pin!(test(&connect)), pin!(maintain(&cluster, &database, &gateway)));
+    let (test, background) =
+        (pin!(test(&connect)), pin!(join(maintain(&cluster, &database, &gateway), gateway.serve())));
     match cluster.clock.run(select(test, background)) {
         Either::Left((result, _)) => result,
         Either::Right(_) => unreachable!("the background work of a gateway never ends"),

@@ -9,6 +9,7 @@ mod catalog;
 mod client;
 mod clock;
 mod data;
+mod databases;
 #[cfg(test)]
 mod full_disk;
 #[cfg(test)]
@@ -17,7 +18,9 @@ mod growth;
 mod idle_cursors;
 mod in_process;
 mod locks;
+mod notifications;
 mod pair;
+mod peers;
 mod reads;
 mod recovery;
 #[cfg(test)]
@@ -25,6 +28,7 @@ mod schedules;
 #[cfg(test)]
 mod sequences;
 mod serial;
+mod site;
 #[cfg(test)]
 mod spilling;
 mod staging;
@@ -32,6 +36,7 @@ mod store;
 mod stored;
 mod temporary;
 mod tickets;
+mod watches;
 mod workload;
 
 use std::cell::{Cell, RefCell};

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use sql_session::Gateway;
 use sql_txn::{
     ChangesPage, Database, Limits, Moment, Outcome, Owner, Page, Priority, Read, Span, Stage, Staged, Store,
@@ -79,6 +80,10 @@ impl Store for Counting {
 
     fn changes(&self, span: Span, after: u64, until: u64) -> BoxFuture<'_, Result<ChangesPage>> {
         self.link.changes(span, after, until)
+    }
+
+    fn watch(&self, span: Span, after: u64) -> BoxStream<'_, Result<(Vec<sql_txn::Event>, u64)>> {
+        self.link.watch(span, after)
     }
 
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {

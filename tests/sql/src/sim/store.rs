@@ -6,20 +6,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
+use futures_util::stream::BoxStream;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
 use sql_spill::{MemoryDisk, Scratch};
 use sql_txn::{
-    ChangesPage, Condition, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority, Read, Span, Stage,
-    Staged, Store, Swap, Write, too_large,
+    ChangesPage, Condition, Event, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority, Read, Span,
+    Stage, Staged, Store, Swap, Write, too_large,
 };
 use sql_types::{Result, error};
 
 use super::clock::Clock;
 use super::data::Data;
 use super::locks::LockTable;
+use super::watches::{self, Watches};
 
 /// How long a claim lasts.
 const CLAIM_TIME: Duration = Duration::from_secs(1);
@@ -37,6 +39,7 @@ pub struct State {
     pub id: u64,
     pub data: Data,
     pub locks: LockTable,
+    pub watches: Watches,
     pub limits: Limits,
     /// The limits of the scratch space that a new gateway gets, and the spaces of all gateways.
     pub scratch: sql_spill::Limits,
@@ -132,6 +135,7 @@ impl State {
         self.end_claim(write.priority);
         if let Outcome::Applied(timestamp) = outcome {
             self.locks.note(&write, timestamp, now);
+            self.watches.note(&write, now);
             let committed = self.committed_by(&write, sender);
             self.commits.extend(committed.map(|transaction| (transaction, timestamp)));
         }
@@ -159,6 +163,7 @@ impl Cluster {
             id: 1,
             data: Data::default(),
             locks: LockTable::default(),
+            watches: Watches::default(),
             limits: Limits::default(),
             scratch: sql_spill::Limits::new(u64::MAX),
             scratches: Vec::new(),
@@ -194,7 +199,7 @@ impl Cluster {
                 state.outcomes[number] = Some(state.apply(write, transaction, now));
             }
         }
-        while let Some(expiry) = state.locks.expiry(now) {
+        while let Some(expiry) = state.locks.expiry(now).or_else(|| state.watches.expiry(now)) {
             state.apply(expiry, None, now);
         }
         state.collect_garbage(now);
@@ -244,6 +249,11 @@ impl Link {
         Self { cluster: cluster.clone(), paused_until: Mutex::default(), lag }
     }
 
+    /// Keeps the gateway from sending and receiving for some time.
+    pub fn stall(&self, duration: Duration) {
+        *self.paused_until.lock().unwrap() = self.cluster.clock.now() + duration;
+    }
+
     fn pause(&self, probability: f64) {
         if self.cluster.fault(probability) {
             *self.paused_until.lock().unwrap() = self.cluster.clock.now() + self.cluster.up_to(200);
@@ -251,7 +261,7 @@ impl Link {
     }
 
     /// Carries a request or a response.
-    async fn travel(&self) {
+    pub async fn travel(&self) {
         let clock = &self.cluster.clock;
         clock.sleep(self.lag + self.cluster.delay()).await;
         self.pause(0.002);
@@ -409,6 +419,10 @@ impl Store for Link {
         }))
     }
 
+    fn watch(&self, span: Span, after: u64) -> BoxStream<'_, Result<(Vec<Event>, u64)>> {
+        watches::watch(&self.cluster, self, span, after)
+    }
+
     fn send(&self, write: Write) -> BoxFuture<'_, Result<Outcome>> {
         self.cluster.state().log_entries += 1;
         self.deliver(write).map_ok(|(outcome, _)| outcome).boxed()
@@ -479,6 +493,7 @@ impl Store for Link {
     }
 
     fn keep_alive(&self, owner: Owner) -> BoxFuture<'_, Result<()>> {
+        self.cluster.state().watches.keep_alive(&owner.record, self.cluster.clock.now());
         Box::pin(self.read(None, move |state, _| state.locks.keep_alive(&owner, self.cluster.clock.now())))
     }
 

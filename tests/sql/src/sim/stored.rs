@@ -58,6 +58,8 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
         keys::LOCK,
         keys::LARGE_COMMITS,
         keys::LOADS,
+        keys::MAIL,
+        keys::NOTIFICATIONS,
         keys::OWNERS,
         keys::PROGRESS,
         keys::STATEMENTS,

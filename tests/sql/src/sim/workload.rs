@@ -417,6 +417,15 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
             | Txn::UnknownTemporaryChangeIsForgotten
             | Txn::RepairIgnoresTemporaryTables,
         ) => Some(TEMPORARY),
+        Bug::Catalog(Catalog::DroppedDatabaseIsNotNoticed | Catalog::RoleHoldsOnlyWhatIsSeen)
+        | Bug::Schema(Schema::TemplateIsReadInPresent)
+        | Bug::Session(Session::DatabasesSharePlans) => Some(SWAPS),
+        Bug::Txn(Txn::NumberIsTakenBlindly | Txn::LostNumberIsKept | Txn::SlowGatewayIsNotAwaited) => {
+            Some(GROUPS)
+        }
+        Bug::Session(Session::ListenerGetsEarlierNotifications | Session::ReplayKeepsNotifications) => {
+            Some(LOADS)
+        }
         _ => None,
     };
     let seeds = (0..u64::MAX).filter(move |seed| kind.is_none_or(|kind| mix(*seed)[0] == kind));
@@ -437,6 +446,11 @@ pub fn is_about_counters(seed: u64) -> bool {
 pub fn schedule(seed: u64) -> Option<fn()> {
     let all =
         [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES), (LARGE, staging::SCHEDULES)];
+    let all = all.into_iter().chain([
+        (SWAPS, super::databases::SCHEDULES),
+        (GROUPS, super::peers::SCHEDULES),
+        (LOADS, super::notifications::SCHEDULES),
+    ]);
     let (_, schedules) = all.into_iter().find(|(kind, _)| mix(seed)[0] == *kind)?;
     Some(schedules[(seed / MIXES.len() as u64 % schedules.len() as u64) as usize])
 }

@@ -91,28 +91,32 @@ async fn what_is_not_supported_is_refused_and_the_connection_lives_on() {
 }
 
 #[tokio::test]
-async fn encryption_is_declined_and_any_user_and_database_will_do() {
+async fn encryption_is_declined_and_any_user_will_do() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let (mut socket, mut response) = (TcpStream::connect(gateway.address).await.unwrap(), Vec::new());
     for request in [80_877_104_u32, 80_877_103] {
         socket.write_all(&script::message(b"", &request.to_be_bytes())).await.unwrap();
         assert_eq!(socket.read_u8().await.unwrap(), b'N');
     }
-    let lines = ["Start 3.2 | user=é | database=shop", "Query SELECT user || current_database()", "Raw X"];
+    let lines =
+        ["Start 3.2 | user=é | database=postgres", "Query SELECT user || current_database()", "Raw X"];
     // Each byte arrives alone.
     socket.set_nodelay(true).unwrap();
     for byte in encode_all(&lines) {
         socket.write_u8(byte).await.unwrap();
     }
     socket.read_to_end(&mut response).await.unwrap();
-    assert_eq!(after_start(decode(&response))[1], r"D \x00\x01\x00\x00\x00\x06\xc3\xa9shop");
+    assert_eq!(after_start(decode(&response))[1], r"D \x00\x01\x00\x00\x00\n\xc3\xa9postgres");
 }
 
 #[tokio::test]
 async fn application_name_may_be_in_another_encoding() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
-    let request =
-        [encode(r"Start 3.0 | user=a | application_name=caf\xe9"), script::message(b"X", &[])].concat();
+    let request = [
+        encode(r"Start 3.0 | user=a | database=postgres | application_name=caf\xe9"),
+        script::message(b"X", &[]),
+    ]
+    .concat();
     let responses = converse(gateway.address, &request).await;
     assert!(responses.last().is_some_and(|last| last.starts_with('Z')), "{responses:?}");
 }
@@ -128,8 +132,9 @@ async fn bad_first_messages_are_refused() {
         (r"Bytes \x00\x10\x00\x00\x00\x03\x00\x00", "08P01"),
         ("Start 2.0 | user=a", "0A000"),
         (r"Start 3.0 | user=\xff", "22021"),
-        ("Start 3.0 | user=a | client_encoding=LATIN1", "0A000"),
-        ("Start 3.0 | user=a | replication=database", "0A000"),
+        ("Start 3.0 | user=a", "3D000"),
+        ("Start 3.0 | user=a | database=postgres | client_encoding=LATIN1", "0A000"),
+        ("Start 3.0 | user=a | database=postgres | replication=database", "0A000"),
     ] {
         let responses = converse(gateway.address, &encode(line)).await;
         assert_eq!(responses.last(), Some(&format!("E FATAL {state}")), "{line}");

@@ -1,42 +1,17 @@
-//! What does not come from the catalog: the database, roles, functions, and the state of the session.
+//! What belongs to no database: roles, functions, and the state of the session.
 
 use sql_catalog::{PG_CATALOG, SUPERUSER};
-use sql_functions::{Body, SessionState, Volatility};
+use sql_functions::{Body, SessionState, Topic, Volatility};
 use sql_types::{Oid, Type, Value};
 
-use super::{BTREE, HEAP};
+use super::{BTREE, DEFAULT_TABLESPACE, HEAP};
 use crate::procedure::{PROCEDURES, support_function};
 use crate::table::{NULL, table, vector};
 use crate::{SystemTable, role};
 
-/// The id of the only database.
-pub(crate) const DATABASE: Oid = 5;
-const DEFAULT_TABLESPACE: Oid = 1663;
 const INTERNAL_LANGUAGE: Oid = 12;
-/// The number of the encoding `UTF8`.
-const UTF8: i32 = 6;
 
 pub(in crate::tables) static TABLES: &[SystemTable] = &[
-    table!("pg_database", 1262, |scope| for name in [scope.database()] => {
-        oid: OID = DATABASE,
-        datname: NAME = name,
-        datdba: OID = SUPERUSER,
-        encoding: INT4 = UTF8,
-        datlocprovider: CHAR = 'c',
-        datistemplate: BOOL = false,
-        datallowconn: BOOL = true,
-        dathasloginevt: BOOL = false,
-        datconnlimit: INT4 = -1,
-        datfrozenxid: OID = 0,
-        datminmxid: OID = 0,
-        dattablespace: OID = DEFAULT_TABLESPACE,
-        datcollate: TEXT = "C",
-        datctype: TEXT = "C",
-        datlocale: TEXT = NULL,
-        daticurules: TEXT = NULL,
-        datcollversion: TEXT = NULL,
-        datacl: [TEXT] = NULL,
-    }),
     table!("pg_tablespace", 1213, |_| for (id, name) in [(DEFAULT_TABLESPACE, "pg_default"), (1664, "pg_global")] => {
         oid: OID = id,
         spcname: NAME = name,
@@ -55,7 +30,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         rolsuper: BOOL = it.is_superuser,
         rolinherit: BOOL = true,
         rolcreaterole: BOOL = it.id == SUPERUSER,
-        rolcreatedb: BOOL = it.id == SUPERUSER,
+        rolcreatedb: BOOL = it.creates_databases,
         rolcanlogin: BOOL = it.can_login,
         rolreplication: BOOL = it.id == SUPERUSER,
         rolconnlimit: INT4 = -1,
@@ -68,7 +43,7 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
     table!("pg_user", 12014, |scope| for it in role::all(scope.environment).into_iter().filter(|it| it.can_login) => {
         usename: NAME = &it.name,
         usesysid: OID = it.id,
-        usecreatedb: BOOL = it.id == SUPERUSER,
+        usecreatedb: BOOL = it.creates_databases,
         usesuper: BOOL = it.is_superuser,
         userepl: BOOL = it.id == SUPERUSER,
         usebypassrls: BOOL = it.id == SUPERUSER,
@@ -156,12 +131,12 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         sourceline: INT4 = NULL,
         pending_restart: BOOL = false,
     }),
-    table!("pg_stat_activity", 12226, |scope| for (session, is_active) in scope.environment.sessions().into_iter().map(|it| {
-        let is_active = it.state == SessionState::Active;
-        (it, is_active)
+    table!("pg_stat_activity", 12226, |scope| for (session, is_shown, waits) in scope.environment.sessions().into_iter().map(|(it, is_shown)| {
+        let waits = is_shown && it.state != SessionState::Active;
+        (it, is_shown, waits)
     }) => {
-        datid: OID = DATABASE,
-        datname: NAME = &session.database,
+        datid: OID = session.database,
+        datname: NAME = scope.catalog.database(session.database).ok().map(|database| &database.name),
         pid: INT4 = session.process_id,
         leader_pid: INT4 = NULL,
         usesysid: OID = session.role,
@@ -170,24 +145,25 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         client_addr: INET = NULL,
         client_hostname: TEXT = NULL,
         client_port: INT4 = NULL,
-        backend_start: TIMESTAMPTZ = Value::Timestamp(session.session_start),
-        xact_start: TIMESTAMPTZ = session.transaction_start.map(Value::Timestamp),
-        query_start: TIMESTAMPTZ = session.query_start.map(Value::Timestamp),
-        state_change: TIMESTAMPTZ = Value::Timestamp(session.state_change),
-        wait_event_type: TEXT = (!is_active).then_some("Client"),
-        wait_event: TEXT = (!is_active).then_some("ClientRead"),
-        state: TEXT = match session.state {
+        backend_start: TIMESTAMPTZ = is_shown.then_some(Value::Timestamp(session.session_start)),
+        xact_start: TIMESTAMPTZ = session.transaction_start.filter(|_| is_shown).map(Value::Timestamp),
+        query_start: TIMESTAMPTZ = session.query_start.filter(|_| is_shown).map(Value::Timestamp),
+        state_change: TIMESTAMPTZ = is_shown.then_some(Value::Timestamp(session.state_change)),
+        wait_event_type: TEXT = waits.then_some("Client"),
+        wait_event: TEXT = waits.then_some("ClientRead"),
+        state: TEXT = is_shown.then_some(match session.state {
             SessionState::Active => "active",
             SessionState::Idle => "idle",
             SessionState::IdleInTransaction => "idle in transaction",
             SessionState::IdleInFailedTransaction => "idle in transaction (aborted)",
-        },
+        }),
         backend_xid: OID = NULL,
         backend_xmin: OID = NULL,
         query_id: INT8 = NULL,
-        query: TEXT = &session.query,
-        backend_type: TEXT = "client backend",
-    }),
+        query: TEXT = if is_shown { &*session.query } else { "<insufficient privilege>" },
+        backend_type: TEXT = is_shown.then_some("client backend"),
+    })
+    .about(Topic::Sessions),
     table!("pg_prepared_statements", 12095, |scope| for statement in scope.environment.prepared_statements() => {
         name: TEXT = &statement.name,
         statement: TEXT = &statement.text,

@@ -149,7 +149,7 @@ impl Survey {
     }
 
     async fn read_table(&mut self, table: &Table, is_thorough: bool) -> Result<()> {
-        let catalog = self.catalog.clone();
+        let catalog = self.catalog.seen_from_home_of(table.id);
         let mut filled = Vec::new();
         for column in &table.columns {
             for sequence in sequences_of(&catalog, table.id, column) {
