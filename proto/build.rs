@@ -33,6 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".kvcluster.v1.ErrorDetail.spans_ranges")
         .boxed(".kvcluster.v1.ErrorDetail.locked")
         .boxed(".kvcluster.v1.ErrorDetail.locked_by")
+        .boxed(".kvcluster.v1.ErrorDetail.row_locked")
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

@@ -352,6 +352,9 @@ fn set_attempt(request: &mut Request, attempt: Attempt) {
         | Request::RaiseBarrier(_)
         | Request::Stage(_)
         | Request::Resolve(_)
+        | Request::LockRows(_)
+        | Request::RenewLocks(_)
+        | Request::UnlockRows(_)
         | Request::Etcd(_)
         | Request::Hold(_)
         | Request::ReleaseHold(_) => return,

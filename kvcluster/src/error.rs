@@ -129,6 +129,14 @@ pub enum Error {
         /// The transaction.
         owner: Owner,
     },
+    /// An SQL session has a [row lock](crate::Client::lock_rows) that is in the way. Nothing was done.
+    #[error("the key \"{}\" is locked by an SQL transaction: retry once that has ended", key.escape_ascii())]
+    RowLocked {
+        /// The key of the lock.
+        key: Bytes,
+        /// The mode in which the call needs the key.
+        mode: proto::v1::LockMode,
+    },
     /// The cluster, or the range of the key, had no leader until the deadline.
     #[error(
         "there is no leader: is a majority of the nodes running and connected? If their disks are gone, see \
@@ -208,6 +216,7 @@ impl Error {
             Error::Busy { .. }
                 | Error::Locked { .. }
                 | Error::LockedBy { .. }
+                | Error::RowLocked { .. }
                 | Error::NoLeader
                 | Error::NotLeader { .. }
                 | Error::Unavailable { .. }
@@ -230,7 +239,7 @@ impl Error {
     }
 
     pub(crate) fn from_detail(detail: ErrorDetail, address: &str) -> Self {
-        let ErrorDetail { message, kind, denied, spans_ranges, locked, locked_by } = detail;
+        let ErrorDetail { message, kind, denied, spans_ranges, locked, locked_by, row_locked } = detail;
         if denied.is_some() {
             return Error::Denied { message };
         }
@@ -239,6 +248,9 @@ impl Error {
         }
         if let Some(locked) = locked {
             return Error::Locked { key: locked.key, range: locked.range, readable_at: locked.readable_at };
+        }
+        if let Some(lock) = row_locked {
+            return Error::RowLocked { mode: lock.mode(), key: lock.key };
         }
         if let Some(owner) = locked_by {
             return Error::LockedBy { owner: Owner { record: owner.record, opened: owner.opened } };

@@ -45,6 +45,7 @@ mod query;
 mod response;
 mod router;
 mod routes;
+mod row_locks;
 mod scan;
 mod session;
 mod settle;
@@ -60,9 +61,15 @@ pub use builder::Builder;
 pub use client::Client;
 pub use error::{Error, status_detail, status_message};
 pub use locks::{Lock, Observer};
+pub use proto::v1::lock_rows_request::{IfLocked, Takes};
+pub use proto::v1::renew_locks_response::Renewal;
 pub use proto::v1::{
     ClaimResponse, ClusterMember, DeleteRangeResponse, DeleteResponse, GetClusterResponse, Priority,
     PutResponse, RequestLimits, VersionedValue,
+};
+pub use proto::v1::{
+    GrantedLock, Held, KeyToLock, LockMode, LockRowsRequest, LockRowsResponse, LockedRow, RenewLocksRequest,
+    RenewLocksResponse, UnlockRowsRequest, UnlockRowsResponse,
 };
 pub use query::{Consistency, ReadFrom, Scan, Test, Write};
 pub use response::{ConditionFailure, ConditionalPutResponse, GetResponse, Row, ScanResponse, WriteResponse};

@@ -120,6 +120,13 @@ impl Write {
         self
     }
 
+    /// Adds the condition that a [row lock](crate::Client::lock_rows) on a key has not been lost.
+    #[must_use]
+    pub fn when_held(mut self, key: impl Into<Bytes>, held: v1::Held) -> Self {
+        self.conditions.push(v1::Condition { key: key.into(), test: Some(condition::Test::Held(held)) });
+        self
+    }
+
     pub(crate) fn unchanged(mut self, key: Bytes, end: Option<Bytes>, since: u64) -> Self {
         let test = condition::Test::Unchanged(v1::Unchanged { since, end });
         self.conditions.push(v1::Condition { key, test: Some(test) });

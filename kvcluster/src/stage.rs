@@ -46,6 +46,10 @@ pub enum Intent {
     KeyShare,
     /// It keeps others from setting or deleting the key.
     Share,
+    /// It locks the key as a put does.
+    NoKeyUpdate,
+    /// It locks the key as a delete does.
+    Update,
     /// It sets the key when it commits.
     Put(Bytes),
     /// It deletes the key when it commits.
@@ -77,6 +81,8 @@ pub enum Locks {
 pub struct Stage {
     /// The transaction.
     pub owner: Owner,
+    /// The session whose [row locks](Client::lock_rows) are not in the way.
+    pub session: Option<u64>,
     /// A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
     /// Stage a higher one only once you know that no decision for a lower one was applied, or still can be.
     pub attempt: u32,
@@ -114,6 +120,8 @@ impl StagedKey {
         let (intent, value) = match self.intent {
             Intent::KeyShare => (staged_key::Intent::KeyShare, Bytes::new()),
             Intent::Share => (staged_key::Intent::Share, Bytes::new()),
+            Intent::NoKeyUpdate => (staged_key::Intent::NoKeyUpdate, Bytes::new()),
+            Intent::Update => (staged_key::Intent::Update, Bytes::new()),
             Intent::Put(value) => (staged_key::Intent::Put, value),
             Intent::Delete => (staged_key::Intent::Delete, Bytes::new()),
         };
@@ -123,7 +131,7 @@ impl StagedKey {
 
 impl Stage {
     fn into_proto(self) -> StageRequest {
-        let Self { owner, attempt, since, frees_space, locks } = self;
+        let Self { owner, session, attempt, since, frees_space, locks } = self;
         let (keys, spans) = match locks {
             Locks::Keys(keys) => (keys.into_iter().map(StagedKey::into_proto).collect(), Vec::new()),
             Locks::Spans(spans) => {
@@ -131,7 +139,7 @@ impl Stage {
             }
         };
         let owner = Some(owner.to_proto());
-        StageRequest { owner, attempt, since, frees_space, keys, spans, keyspace: String::new() }
+        StageRequest { owner, attempt, since, frees_space, keys, spans, session, keyspace: String::new() }
     }
 }
 
@@ -154,7 +162,7 @@ impl Client {
     pub async fn stage(&self, stage: Stage) -> Result<Staged, Error> {
         let (mut request, mut staged) = (stage.into_proto(), Staged { timestamp: 0, has_conflict: false });
         loop {
-            let part = match self.for_owner(Request::Stage(request.clone())).await? {
+            let part = match self.about_locks(Request::Stage(request.clone())).await? {
                 Response::Stage(part) => part,
                 other => return Err(mismatch(&other)),
             };
@@ -172,18 +180,18 @@ impl Client {
     /// Returns [`Error::LockedBy`] while the owner is open. See [`Error`] for other errors.
     pub async fn resolve(&self, owner: &Owner, start: Bytes, end: Bytes) -> Result<Option<Bytes>, Error> {
         let request = ResolveRequest { owner: Some(owner.to_proto()), start, end, keyspace: String::new() };
-        match self.for_owner(Request::Resolve(request)).await? {
+        match self.about_locks(Request::Resolve(request)).await? {
             Response::Resolve(resolved) => Ok(resolved.resume),
             other => Err(mismatch(&other)),
         }
     }
 
-    async fn for_owner(&self, request: Request) -> Result<Response, Error> {
+    pub(crate) async fn about_locks(&self, request: Request) -> Result<Response, Error> {
         let deadline = self.deadline();
         let call = || self.core.repeatable(request.clone(), ReadFrom::Leader, deadline);
         once_upgraded(deadline, call).await.map_err(|error| match error {
             Error::Invalid { message } if message.ends_with(UNKNOWN_REQUEST) => {
-                let message = "a node runs a version without staged commits: upgrade all members first";
+                let message = "a node runs a version without the locks of SQL: upgrade all members first";
                 Error::NeedsUpgrade { message: message.to_owned() }
             }
             error => error,

@@ -54,6 +54,9 @@ fn first_key(request: &Request) -> Option<&Bytes> {
         Request::Write(write) => write.anchor()?,
         Request::Stage(stage) => stage.first_key()?,
         Request::Resolve(resolve) => &resolve.start,
+        Request::LockRows(asked) => &asked.keys.first()?.key,
+        Request::RenewLocks(asked) => &asked.locks.first()?.key,
+        Request::UnlockRows(asked) => &asked.key,
         Request::Begin(_)
         | Request::OpenSession(_)
         | Request::CloseSession(_)

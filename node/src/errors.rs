@@ -13,6 +13,8 @@ use store::command::request::RequestError;
 use tonic::{Code, Status};
 use tonic_types::pb::RetryInfo;
 
+use crate::api::row_locks::lock_mode;
+
 const TYPE: &str = "type.googleapis.com/kvcluster.v1.ErrorDetail";
 const RETRY_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
 /// When to retry if nothing better is known, in milliseconds.
@@ -77,7 +79,7 @@ pub(crate) fn hidden_lock() -> ErrorDetail {
     of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message.to_owned())
 }
 
-/// A request meets the lock of an owner whose record the caller may not read.
+/// A request meets the lock of an open transaction, which the caller may not know more about.
 pub(crate) fn hidden_owner() -> ErrorDetail {
     let message = "a key is locked by an open transaction: retry once that has ended";
     of_kind(Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS }), message)
@@ -152,6 +154,12 @@ pub(crate) fn detail(error: &RequestError, address: impl Fn(NodeId) -> Option<St
                 Some(Box::new(LockOwner { record: owner.record.clone(), opened: owner.opened.0 }));
             let busy = Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS });
             return ErrorDetail { locked_by, ..of_kind(busy, error.to_string()) };
+        }
+        RequestError::RowLocked { key, mode } => {
+            let row_locked =
+                Some(Box::new(proto::v1::KeyToLock { key: key.clone(), mode: lock_mode(*mode).into() }));
+            let busy = Kind::Busy(Busy { retry_after_millis: RETRY_MILLIS });
+            return ErrorDetail { row_locked, ..of_kind(busy, error.to_string()) };
         }
         RequestError::TooOld { oldest, .. } => Kind::TooOld(TooOld { oldest: oldest.0 }),
         RequestError::InTheFuture { latest, .. } => Kind::InTheFuture(InTheFuture { latest: latest.0 }),

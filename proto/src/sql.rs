@@ -5,7 +5,7 @@ use prost::bytes::Bytes;
 /// What all keys of SQL begin with.
 pub const PREFIX: &[u8] = b"\xffsql/";
 /// The first key after them.
-const END: &[u8] = b"\xffsql0";
+pub const END: &[u8] = b"\xffsql0";
 
 /// Returns whether a range includes keys of SQL without naming them, because it starts before them. An empty `end` means
 /// that the range includes the last key.

@@ -25,7 +25,7 @@ async fn connect(cluster: &Cluster) -> Client {
 fn stage_of(owner: &Owner, keys: impl IntoIterator<Item = Bytes>) -> Stage {
     let put = |key| StagedKey { key, check: Check::Unchanged, intent: Intent::Put("new".into()) };
     let locks = Locks::Keys(keys.into_iter().map(put).collect());
-    Stage { owner: owner.clone(), attempt: 1, since: owner.opened, frees_space: false, locks }
+    Stage { owner: owner.clone(), session: None, attempt: 1, since: owner.opened, frees_space: false, locks }
 }
 
 /// Returns how many rows have each version.

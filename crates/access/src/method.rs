@@ -25,7 +25,7 @@ impl Audience {
                 "Get" | "Put" | "ConditionalPut" | "Delete" | "DeleteRange" | "Scan" | "Write"
                 | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold" | "Begin" | "Claim"
                 | "ReleaseClaims" | "Watch" | "Changes" | "KeepAlive" | "RaiseBarrier" | "Stage" | "Resolve"
-                | "Batch",
+                | "LockRows" | "RenewLocks" | "UnlockRows" | "Batch",
             )
             | ("kvcluster.v1.Cluster", "GetRoutes") => Self::Clients,
             ("etcdserverpb.KV", "Range" | "RangeStream" | "Put" | "DeleteRange" | "Txn" | "Compact")

@@ -75,6 +75,8 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
         Request::Write(write) => {
             write.conditions.iter().try_for_each(|tested| match &tested.test {
                 Some(Test::Unchanged(read)) => condition(&tested.key, read.end.as_deref()),
+                // It ends the lock.
+                Some(Test::Held(_)) => lock(&tested.key, None),
                 // Every read shows the barrier.
                 Some(Test::BarrierAtMost(_)) => Ok(()),
                 _ => condition(&tested.key, None),
@@ -104,6 +106,10 @@ pub(crate) fn each<E>(request: &Request, check: impl Fn(Need<'_>) -> Result<(), 
         }
         Request::Resolve(resolve) => {
             lock(&resolve.start, Some(&resolve.end)).and_then(|()| record(&resolve.owner))
+        }
+        // These return keys and sessions from anywhere in the range, or end locks there.
+        Request::LockRows(_) | Request::RenewLocks(_) | Request::UnlockRows(_) => {
+            lock(proto::sql::PREFIX, Some(proto::sql::END))
         }
         Request::Hold(_) | Request::ReleaseHold(_) => check(Need::AnyOf(&[Verb::Read])),
         // Its keys are checked once it is decoded.

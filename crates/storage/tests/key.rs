@@ -54,6 +54,7 @@ fn some_local() -> impl Strategy<Value = Local> {
         timestamp().prop_map(|of| Local::Merged(RangeId(of.0))),
         timestamp().prop_map(Local::Session),
         timestamp().prop_map(Local::Holder),
+        any::<u64>().prop_map(Local::RowLock),
         timestamp().prop_map(Local::HeldSpans),
         (timestamp(), timestamp()).prop_map(|(session, number)| Local::SessionWrite(session, number.0)),
         timestamp().prop_map(|id| Local::Hold(id.0)),
@@ -316,6 +317,7 @@ fn the_bytes_never_change() {
     assert_eq!(of(Local::SessionWrite(Timestamp(3), 4)), b"\x11\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04");
     assert_eq!(of(Local::Hold(5)), b"\x20\0\0\0\0\0\0\0\x05");
     assert_eq!(of(Local::Term(LogIndex(6))), b"\x21\0\0\0\0\0\0\0\x06");
+    assert_eq!(of(Local::RowLock(7)), b"\x34\0\0\0\0\0\0\0\x07");
     assert_eq!(of(Local::Holder(Timestamp(7))), b"\x32\0\0\0\0\0\0\0\x07");
     assert_eq!(of(Local::HeldSpans(Timestamp(7))), b"\x33\0\0\0\0\0\0\0\x07");
     assert_eq!(

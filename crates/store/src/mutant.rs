@@ -530,6 +530,38 @@ mutants::mutants! {
     IntentsNotCounted,
     /// A watch keeps all events of a commit in memory, however many they are.
     LargeCommitBuffered,
+    /// A commit does not test that its row locks are still held.
+    LostLockCommits,
+    /// A row lock that is lost and taken again has the same grant.
+    GrantNamesItsLocker,
+    /// A leader vouches for row locks without confirming that it still leads.
+    RenewsUnconfirmed,
+    /// A prepared part only shares the keys that it has locked and does not change.
+    PreparedLockIsShared,
+    /// A row lock is granted although a prepared part has its key.
+    GrantPassesPrepared,
+    /// A row lock is granted although an intent is in the way.
+    GrantPassesIntents,
+    /// The timestamp of a grant may precede the commit of the key's last holder.
+    GrantMissesCommit,
+    /// A logged row lock ends without an entry.
+    LoggedLockEndsInMemory,
+    /// Writes and stages ignore row locks.
+    WritePassesRowLocks,
+    /// The test that a key exists ignores a row lock for its deletion.
+    ExistsPassesRowLocks,
+    /// The row locks of a prepared part end even if its transaction is aborted.
+    AbortEndsRowLocks,
+    /// A durable row lock is granted before it is logged.
+    DurableLockUnlogged,
+    /// Row locks are not logged before a handover.
+    HandoverLosesRowLocks,
+    /// Row locks are not logged before a split.
+    SplitLosesRowLocks,
+    /// The child of a split has no row locks.
+    ChildForgetsRowLocks,
+    /// A range with row locks is frozen for a merge.
+    FreezesWithRowLocks,
 }
 
 mutants::planting!();

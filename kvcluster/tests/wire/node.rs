@@ -328,6 +328,24 @@ impl Kv for Node {
     async fn resolve(&self, _: Request<ResolveRequest>) -> Result<Response<ResolveResponse>, Status> {
         unary()
     }
+    async fn lock_rows(
+        &self,
+        _: Request<proto::v1::LockRowsRequest>,
+    ) -> Result<Response<proto::v1::LockRowsResponse>, Status> {
+        unary()
+    }
+    async fn renew_locks(
+        &self,
+        _: Request<proto::v1::RenewLocksRequest>,
+    ) -> Result<Response<proto::v1::RenewLocksResponse>, Status> {
+        unary()
+    }
+    async fn unlock_rows(
+        &self,
+        _: Request<proto::v1::UnlockRowsRequest>,
+    ) -> Result<Response<proto::v1::UnlockRowsResponse>, Status> {
+        unary()
+    }
     async fn settle(&self, _: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {
         unary()
     }

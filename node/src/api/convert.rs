@@ -18,6 +18,7 @@ use store::command::request::{
 use store::command::transaction::{Access, Keys, Priority};
 
 use super::method::Method;
+use super::row_locks;
 use super::staging;
 use crate::errors::invalid;
 use crate::etcd::wire;
@@ -35,6 +36,8 @@ pub(super) fn check_counts(request: &ProtoRequest, limit: usize) -> Result<(), R
             ("the number of operations", write.operations.len()),
         ][..],
         ProtoRequest::Stage(stage) => &[("the number of staged keys", stage.keys.len())],
+        ProtoRequest::LockRows(asked) => &[("the number of locked keys", asked.keys.len())],
+        ProtoRequest::RenewLocks(asked) => &[("the number of locked keys", asked.locks.len())],
         _ => &[],
     };
     match counts.iter().find(|(_, size)| *size > limit) {
@@ -83,6 +86,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
             }
             if let Some(ProtoTest::BarrierAtMost(_)) = asked.test {
                 return Err(invalid("ConditionalPut cannot test the barrier: use Write"));
+            }
+            if let Some(ProtoTest::Held(_)) = asked.test {
+                return Err(invalid("ConditionalPut cannot test a row lock: use Write"));
             }
             let condition = Condition { key: put.key.clone(), test: test(asked.test)? };
             let operation = Operation::Put { key: put.key, value: put.value };
@@ -178,6 +184,9 @@ pub(super) fn request(request: ProtoRequest) -> Result<Request, Refused> {
         }
         ProtoRequest::Stage(asked) => staging::stage(asked)?,
         ProtoRequest::Resolve(asked) => staging::resolve(asked)?,
+        ProtoRequest::LockRows(asked) => row_locks::lock(asked)?,
+        ProtoRequest::RenewLocks(asked) => row_locks::renew(asked)?,
+        ProtoRequest::UnlockRows(asked) => row_locks::unlock(asked)?,
         ProtoRequest::Etcd(command) => Request::Etcd(Box::new(wire::unpack(&command)?)),
         ProtoRequest::Settle(settle) => {
             no_keyspace(&settle.keyspace)?;
@@ -274,6 +283,7 @@ fn test(asked: Option<ProtoTest>) -> Result<Test, Refused> {
         Some(ProtoTest::Version(version)) => Test::VersionIs(Timestamp(version)),
         Some(ProtoTest::Unchanged(read)) => Test::Unchanged { since: Timestamp(read.since), end: read.end },
         Some(ProtoTest::BarrierAtMost(barrier)) => Test::BarrierAtMost(barrier),
+        Some(ProtoTest::Held(held)) => Test::Held(row_locks::held(held)?),
         None => return Err(invalid("a condition has no test: set exists, value, version or unchanged")),
     })
 }
@@ -351,6 +361,15 @@ pub(super) fn response(method: Method, reply: Response, session_expiry: Duration
         (Method::Resolve, Response::Resolved { resume }) => {
             ProtoResult::Resolve(v1::ResolveResponse { resume })
         }
+        (Method::LockRows, Response::Locked(locked)) => ProtoResult::LockRows(row_locks::locked(locked)),
+        (Method::RenewLocks, Response::Renewed(renewals)) => {
+            ProtoResult::RenewLocks(row_locks::renewed(&renewals))
+        }
+        (Method::UnlockRows, Response::Unlocked { resume }) => {
+            // The key of a split is as secret as any other.
+            let resume = resume.filter(|split| split.starts_with(proto::sql::PREFIX));
+            ProtoResult::UnlockRows(v1::UnlockRowsResponse { resume })
+        }
         (method, Response::Write(outcome)) => return of_write(method, outcome),
         _ => return None,
     })
@@ -400,6 +419,9 @@ fn of_write(method: Method, outcome: WriteOutcome) -> Option<ProtoResult> {
         | Method::EtcdRead
         | Method::Stage
         | Method::Resolve
+        | Method::LockRows
+        | Method::RenewLocks
+        | Method::UnlockRows
         | Method::RaiseBarrier => return None,
     })
 }

@@ -94,6 +94,9 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
             (Err(RequestError::LockedBy { owner }), _) if !self.may_read(&owner.record) => {
                 self.refuse(errors::hidden_owner());
             }
+            (Err(RequestError::RowLocked { key, .. }), _) if !self.may_read(&key) => {
+                self.refuse(errors::hidden_owner());
+            }
             (Err(error), _) => {
                 let detail = self.executor.detail(&error);
                 self.refuse(detail);
@@ -158,6 +161,7 @@ impl<F: FnOnce(BatchResult) + Send + 'static> Dispatch<F> {
                 ProtoResult::Get(GetResponse { barrier, .. })
                 | ProtoResult::Scan(ScanResponse { barrier, .. }),
             ) if is_linearizable(consistency) => *barrier = self.executor.barrier(),
+            (_, ProtoResult::LockRows(locked)) => locked.barrier = self.executor.barrier(),
             _ => {}
         }
         // The key of a split is as secret as any other. A claim may always end sooner than was asked.

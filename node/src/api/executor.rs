@@ -141,7 +141,10 @@ impl Executor {
 
     /// Refuses a call that the leader may not know yet. An older program would take it for invalid.
     fn check_version(&self, method: Method) -> Result<(), RequestError> {
-        if !matches!(method, Method::Stage | Method::Resolve) {
+        if !matches!(
+            method,
+            Method::Stage | Method::Resolve | Method::LockRows | Method::RenewLocks | Method::UnlockRows
+        ) {
             return Ok(());
         }
         let needed = ClusterVersion::INTENTS;

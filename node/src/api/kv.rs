@@ -69,7 +69,8 @@ impl KvMethod {
             name => unary!(
                 name,
                 Get Put ConditionalPut Delete DeleteRange Scan Write Begin Claim ReleaseClaims Changes KeepAlive
-                OpenSession Settle CloseSession Hold ReleaseHold RaiseBarrier Stage Resolve
+                OpenSession Settle CloseSession Hold ReleaseHold RaiseBarrier Stage Resolve LockRows RenewLocks
+                UnlockRows
             )
             .map(Self::Unary),
         }

@@ -25,6 +25,9 @@ pub(crate) enum Method {
     RaiseBarrier,
     Stage,
     Resolve,
+    LockRows,
+    RenewLocks,
+    UnlockRows,
     EtcdCommand,
     /// Only for metrics: these are served without an executor.
     EtcdRead,
@@ -32,7 +35,7 @@ pub(crate) enum Method {
 
 impl Method {
     /// The names of the methods in metrics, in the order of the variants.
-    pub(super) const NAMES: [&str; 22] = [
+    pub(super) const NAMES: [&str; 25] = [
         "get",
         "put",
         "conditional_put",
@@ -53,6 +56,9 @@ impl Method {
         "raise_barrier",
         "stage",
         "resolve",
+        "lock_rows",
+        "renew_locks",
+        "unlock_rows",
         "etcd_command",
         "etcd_read",
     ];
@@ -79,6 +85,9 @@ impl Method {
             Request::RaiseBarrier(_) => Method::RaiseBarrier,
             Request::Stage(_) => Method::Stage,
             Request::Resolve(_) => Method::Resolve,
+            Request::LockRows(_) => Method::LockRows,
+            Request::RenewLocks(_) => Method::RenewLocks,
+            Request::UnlockRows(_) => Method::UnlockRows,
             Request::Etcd(_) => Method::EtcdCommand,
         }
     }
@@ -92,5 +101,6 @@ impl Method {
     pub(crate) fn is_write(self) -> bool {
         self.needs_leader()
             && !matches!(self, Method::Claim | Method::ReleaseClaims | Method::Changes | Method::KeepAlive)
+            && !matches!(self, Method::LockRows | Method::RenewLocks | Method::UnlockRows)
     }
 }

@@ -22,6 +22,7 @@ mod method;
 mod outgoing;
 mod router;
 mod routes;
+pub(crate) mod row_locks;
 mod sql_keys;
 mod staging;
 mod times;

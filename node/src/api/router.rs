@@ -58,6 +58,9 @@ fn range_and_leader(request: &Request, summary: &Summary) -> Option<(RangeId, Op
         Request::KeepAlive(lease) => routes.at(&lease.key),
         Request::Stage(stage) => routes.at(stage.first_key()?),
         Request::Resolve(resolve) => routes.at(&resolve.start),
+        Request::LockRows(asked) => routes.at(&asked.keys.first()?.key),
+        Request::RenewLocks(asked) => routes.at(&asked.locks.first()?.key),
+        Request::UnlockRows(asked) => routes.at(&asked.key),
         // Each store asks the timestamp oracle itself, once for all of its requests.
         Request::Begin(_) => None,
         Request::OpenSession(_)

@@ -14,10 +14,12 @@ const ONLY_SQL: &str =
     "Stage and Resolve are only for the keys of SQL, and so is the record: use Write for others";
 
 pub(super) fn stage(asked: v1::StageRequest) -> Result<Request, ErrorDetail> {
-    let v1::StageRequest { owner: asked_owner, attempt, since, frees_space, keys, spans, keyspace } = asked;
+    let v1::StageRequest { owner: asked_owner, attempt, since, frees_space, keys, spans, session, keyspace } =
+        asked;
     no_keyspace(&keyspace)?;
     Ok(Request::Stage(Box::new(Stage {
         owner: owner(asked_owner)?,
+        session,
         attempt,
         since: Timestamp(since),
         frees_space,
@@ -63,6 +65,8 @@ fn staged_key(asked: v1::StagedKey) -> Result<StagedKey, ErrorDetail> {
         }
         staged_key::Intent::KeyShare => Intent::Lock(Mode::KeyShare),
         staged_key::Intent::Share => Intent::Lock(Mode::Share),
+        staged_key::Intent::NoKeyUpdate => Intent::Lock(Mode::NoKeyUpdate),
+        staged_key::Intent::Update => Intent::Lock(Mode::Update),
         staged_key::Intent::Delete => Intent::Delete,
         staged_key::Intent::Unspecified => return Err(invalid("a staged key has no known intent: set one")),
     };

@@ -28,8 +28,14 @@ pub(super) fn write(page: &mut Page<'_>, counters: &TransactionCounters) -> fmt:
         ("intents_discarded", "Intents that were removed without a version", counters.intents_discarded),
         (
             "locked_out",
-            "Requests refused because of the staged lock of an open transaction",
+            "Requests refused because of a row lock, or of the staged lock of an open transaction",
             counters.locked_out,
+        ),
+        ("rows_locked", "Row locks that were granted", counters.rows_locked),
+        (
+            "row_locks_expired",
+            "Row locks that nobody renewed or released in time",
+            counters.row_locks_expired,
         ),
     ];
     events.into_iter().try_for_each(|(name, help, value)| {

@@ -23,7 +23,14 @@ const WRITE: Shape = Shape { bytes: 0, parts: &[(1, &CONDITION), (2, &OPERATION)
 const STAGED_KEY: Shape = Shape { bytes: size_of::<StagedKey>(), parts: &[] };
 const STAGED_SPAN: Shape = Shape { bytes: size_of::<StagedSpan>(), parts: &[] };
 const STAGE: Shape = Shape { bytes: 0, parts: &[(5, &STAGED_KEY), (6, &STAGED_SPAN)] };
-const ITEM: Shape = Shape { bytes: size_of::<BatchItem>(), parts: &[(9, &WRITE), (22, &STAGE)] };
+const LOCK_ROWS: Shape =
+    Shape { bytes: 0, parts: &[(3, &Shape { bytes: size_of::<proto::v1::KeyToLock>(), parts: &[] })] };
+const RENEW_LOCKS: Shape =
+    Shape { bytes: 0, parts: &[(1, &Shape { bytes: size_of::<proto::v1::GrantedLock>(), parts: &[] })] };
+const ITEM: Shape = Shape {
+    bytes: size_of::<BatchItem>(),
+    parts: &[(9, &WRITE), (22, &STAGE), (24, &LOCK_ROWS), (25, &RENEW_LOCKS)],
+};
 const BATCH: Shape = Shape { bytes: 0, parts: &[(1, &ITEM)] };
 const NAME: Shape = Shape { bytes: size_of::<String>(), parts: &[] };
 const FORWARDED: Shape = Shape { bytes: 0, parts: &[(1, &ITEM), (2, &NAME)] };
@@ -63,6 +70,8 @@ impl Shape {
             "/kvcluster.admin.v1.EtcdData/ImportEtcd" => &IMPORT,
             "/kvcluster.v1.Kv/Write" => &WRITE,
             "/kvcluster.v1.Kv/Stage" => &STAGE,
+            "/kvcluster.v1.Kv/LockRows" => &LOCK_ROWS,
+            "/kvcluster.v1.Kv/RenewLocks" => &RENEW_LOCKS,
             "/kvcluster.peer.v1.Raft/Send" => &FRAME,
             "/etcdserverpb.KV/Txn" => &ETCD_TXN,
             _ => &PLAIN,
@@ -77,6 +86,8 @@ pub(crate) fn parts_of(item: &BatchItem) -> usize {
             size_of_val(&write.conditions[..]) + size_of_val(&write.operations[..])
         }
         Some(Request::Stage(stage)) => size_of_val(&stage.keys[..]) + size_of_val(&stage.spans[..]),
+        Some(Request::LockRows(asked)) => size_of_val(&asked.keys[..]),
+        Some(Request::RenewLocks(asked)) => size_of_val(&asked.locks[..]),
         _ => 0,
     };
     size_of::<BatchItem>() + of_request

@@ -71,7 +71,10 @@ impl Lookup {
 /// A put reads nothing, but a delete only leaves a tombstone if its key exists.
 fn keys_of_write(write: &Write) -> impl Iterator<Item = &Bytes> {
     let tested = write.conditions.iter().filter(|condition| {
-        !matches!(condition.test, Test::Unchanged { end: Some(_), .. } | Test::BarrierAtMost(_))
+        !matches!(
+            condition.test,
+            Test::Unchanged { end: Some(_), .. } | Test::BarrierAtMost(_) | Test::Held(_)
+        )
     });
     let deleted = write.operations.iter().filter_map(|operation| match operation {
         Operation::Delete { key } => Some(key),

@@ -46,11 +46,12 @@ impl RequestSender {
             range,
             mailbox: self.mailbox,
             bytes: size::of_request(&request),
-            // Claims that wait must not use up the limit for writes, because they wait for a write. And overload
+            // Claims and locks that wait must not use up the limit for writes, because they wait for a write. And overload
             // must not end leases.
             is_write: request.is_write()
                 && !request.is_keep_alive()
-                && !matches!(request, Request::Claim { .. } | Request::ReleaseClaims { .. }),
+                && !matches!(request, Request::Claim { .. } | Request::ReleaseClaims { .. })
+                && !matches!(request, Request::LockRows(_) | Request::RenewLocks(_) | Request::UnlockRows(_)),
             sent_at: clock::monotonic(),
             request,
             callback: Box::new(callback),

@@ -23,6 +23,11 @@ pub(super) fn of_request(request: &Request) -> usize {
             Request::KeepAlive(lease) => lease.key.len(),
             Request::Stage(stage) => stage.size(),
             Request::Resolve { owner, keys } => owner.record.len() + keys.start.len() + keys.end.len(),
+            Request::LockRows(request) => request.size(),
+            Request::RenewLocks(locks) => {
+                size_of_val(&locks[..]) + locks.iter().map(|(key, _)| key.len()).sum::<usize>()
+            }
+            Request::UnlockRows(request) => request.key.len(),
             Request::SetBookmark { bookmark, .. } => bookmark.name.len() + bookmark.content.len(),
             Request::SetPolicy { content, .. } => content.len(),
             Request::Settle { key, .. }
@@ -69,7 +74,9 @@ fn of_write(write: &Write) -> usize {
             + match &condition.test {
                 Test::ValueIs(value) => value.len(),
                 Test::Unchanged { end, .. } => end.as_ref().map_or(0, Bytes::len),
-                Test::Exists | Test::Absent | Test::VersionIs(_) | Test::BarrierAtMost(_) => 0,
+                Test::Exists | Test::Absent | Test::VersionIs(_) | Test::BarrierAtMost(_) | Test::Held(_) => {
+                    0
+                }
             }
     });
     let operations = write.operations.iter().map(|operation| {

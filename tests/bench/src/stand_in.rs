@@ -213,6 +213,18 @@ impl Kv for StandIn {
         Err(Status::unimplemented("resolve"))
     }
 
+    async fn lock_rows(&self, _: Request<v1::LockRowsRequest>) -> Answer<v1::LockRowsResponse> {
+        Err(Status::unimplemented("lock_rows"))
+    }
+
+    async fn renew_locks(&self, _: Request<v1::RenewLocksRequest>) -> Answer<v1::RenewLocksResponse> {
+        Err(Status::unimplemented("renew_locks"))
+    }
+
+    async fn unlock_rows(&self, _: Request<v1::UnlockRowsRequest>) -> Answer<v1::UnlockRowsResponse> {
+        Err(Status::unimplemented("unlock_rows"))
+    }
+
     async fn release_hold(&self, _: Request<v1::ReleaseHoldRequest>) -> Answer<v1::ReleaseHoldResponse> {
         Err(Status::unimplemented("release_hold"))
     }

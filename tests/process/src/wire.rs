@@ -142,7 +142,9 @@ fn condition(Condition { key, test }: Condition) -> v1::Condition {
         Test::ValueIs(value) => AskedTest::Value(value),
         Test::VersionIs(version) => AskedTest::Version(version.0),
         Test::Unchanged { since, end } => AskedTest::Unchanged(v1::Unchanged { since: since.0, end }),
-        Test::BarrierAtMost(_) => unreachable!("the simulator covers the barrier"),
+        Test::BarrierAtMost(_) | Test::Held(_) => {
+            unreachable!("the simulator covers the barrier and row locks")
+        }
     };
     v1::Condition { key, test: Some(test) }
 }

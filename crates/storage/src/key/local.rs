@@ -31,6 +31,7 @@ const LOCK: u8 = 0x30;
 const COMMIT: u8 = 0x31;
 const HOLDER: u8 = 0x32;
 const HELD_SPANS: u8 = 0x33;
+const ROW_LOCK: u8 = 0x34;
 const DESCRIPTION: u8 = 0x40;
 const MERGED: u8 = 0x41;
 const LEASES: u8 = 0x50;
@@ -117,6 +118,11 @@ pub enum Local {
         /// The id of the holder.
         Timestamp,
     ),
+    /// A row lock.
+    RowLock(
+        /// Its grant.
+        u64,
+    ),
     /// An entry of the directory.
     Description(
         /// The range that it describes.
@@ -170,6 +176,7 @@ impl fmt::Display for Local {
             Local::Commit(id) => write!(f, "the commit of transaction {id}"),
             Local::Holder(id) => write!(f, "holder {id} of intents"),
             Local::HeldSpans(id) => write!(f, "the spans of holder {id}"),
+            Local::RowLock(grant) => write!(f, "row lock {grant}"),
             Local::Hold(id) => write!(f, "hold {id}"),
             Local::Term(first) => write!(f, "the term that begins with entry {first}"),
         }
@@ -225,6 +232,7 @@ pub fn local(range: RangeId, what: Local) -> Vec<u8> {
         Local::Commit(id) => (COMMIT, [Some(id.0), None]),
         Local::Holder(id) => (HOLDER, [Some(id.0), None]),
         Local::HeldSpans(id) => (HELD_SPANS, [Some(id.0), None]),
+        Local::RowLock(grant) => (ROW_LOCK, [Some(grant), None]),
     };
     out.push(kind);
     out.extend(suffix.into_iter().flatten().flat_map(u64::to_be_bytes));
@@ -311,6 +319,7 @@ pub fn decode_local(engine_key: &[u8]) -> Result<(RangeId, Local), DecodeError> 
         COMMIT => Local::Commit(Timestamp(number(&mut rest)?)),
         HOLDER => Local::Holder(Timestamp(number(&mut rest)?)),
         HELD_SPANS => Local::HeldSpans(Timestamp(number(&mut rest)?)),
+        ROW_LOCK => Local::RowLock(number(&mut rest)?),
         kind => return Err(DecodeError::UnknownLocal { kind }),
     };
     match rest.len() {

@@ -6,6 +6,7 @@
 //!   etcd         requests and effects of etcd's API
 //!   transaction  locks, commits, and the messages of two-phase commit
 //!   intent       the locks and changes of staged commits
+//!   row_lock     the locks that SQL statements take and wait for
 //!   directory    where each range is
 //!   layout       where administrators want ranges to be
 //!   control      control messages: what nodes tell each other outside of Raft
@@ -19,4 +20,5 @@ pub mod etcd;
 pub mod intent;
 pub mod layout;
 pub mod request;
+pub mod row_lock;
 pub mod transaction;

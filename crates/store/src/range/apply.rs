@@ -200,7 +200,7 @@ impl RangeState {
         if effects.epoch != self.descriptor.epoch {
             return Err(ApplyFault::WrongEpoch { found: effects.epoch, epoch: self.descriptor.epoch });
         }
-        if timestamp <= self.applied.timestamp && !planted(Mutant::TimestampsGoBack) {
+        if !effects.may_follow(self.applied.timestamp) && !planted(Mutant::TimestampsGoBack) {
             let applied = self.applied.timestamp;
             return Err(ApplyFault::TimestampBack { found: timestamp, applied });
         }
@@ -236,6 +236,7 @@ impl RangeState {
             }
             Body::Stage(staged) => self.stage(*staged, timestamp, applied),
             Body::ResolveIntents(resolved) => self.resolve_intents(*resolved, applied),
+            Body::RowLocks(logged) => self.log_row_locks(logged, batch),
             Body::ForgetCommits(ids) => {
                 for id in ids {
                     batch.delete(local(self.range, Local::Commit(id)));

@@ -25,6 +25,7 @@ mod mvcc;
 mod new_cluster;
 mod overlay;
 mod recent;
+mod row_locks;
 mod split;
 mod state;
 #[cfg(test)]
@@ -34,8 +35,8 @@ pub use apply::{
     AppliedChange, AppliedCommand, AppliedEntries, AppliedIntent, ApplyError, ApplyFault, apply,
 };
 pub use error::{RangeError, StateError};
+pub(crate) use evaluate::{Candidate, Obstruction, Voted, Wanted};
 pub use evaluate::{Evaluated, Evaluator, Prescan, Proposal, Tick};
-pub(crate) use evaluate::{Obstruction, Voted, Wanted};
 pub use flushed::{applied_in, flushed_applied};
 pub(crate) use intents::{Intents, stored_intents};
 pub use kind::RangeKind;
@@ -49,6 +50,7 @@ pub use mvcc::{gc, read};
 pub use new_cluster::{NewCluster, NewRange};
 pub use overlay::Overlay;
 pub(crate) use recent::RecentChanges;
+pub(crate) use row_locks::{RowLocks, Standing, Turn};
 pub use split::{FIRST_USER_RANGE, runs};
 pub use state::{
     Applied, Descriptor, Hold, Lease, Merging, Policy, RangeState, Recorded, Session, SplitOrigin,

@@ -12,6 +12,7 @@ use storage::Ttl;
 
 use super::etcd;
 use super::intents::PendingIntents;
+use super::row_locks::RowLocks;
 use super::state::{Hold, Lease, RangeState, Recorded, Session};
 use crate::command::effects::{Body, Ceiling, Change, Effects};
 use crate::command::intent::Holders;
@@ -43,6 +44,8 @@ pub struct Overlay {
     commits: BTreeMap<Timestamp, Timestamp>,
     /// All holders of intents after the effects in flight, including the applied ones.
     holders: Holders,
+    /// All row locks, including those that are only in this leader's memory.
+    pub(crate) row_locks: RowLocks,
     pub(super) intents: PendingIntents,
     pub(super) etcd: etcd::Pending,
 }
@@ -91,6 +94,7 @@ impl Overlay {
             resolved: BTreeMap::new(),
             commits: BTreeMap::new(),
             holders: state.holders().clone(),
+            row_locks: RowLocks::begin(term, state),
             intents: PendingIntents::default(),
             etcd: etcd::Pending::default(),
         })
@@ -110,7 +114,7 @@ impl Overlay {
         let LogPosition { term, index } = position;
         assert_eq!(term, self.term, "an overlay belongs to one leadership");
         assert!(index > self.last, "entries are accepted in order");
-        assert!(effects.timestamp > self.timestamp, "timestamps must rise along the log");
+        assert!(effects.may_follow(self.timestamp), "timestamps must rise along the log");
         let timestamp = effects.timestamp;
         match &effects.body {
             Body::Written(written) => self.change(&written.changes, index, timestamp),
@@ -140,6 +144,7 @@ impl Overlay {
             Body::Split(split) => {
                 let lower = Bounds { end: split.key.clone(), ..state.descriptor().bounds() };
                 (self.locks, self.holders) = (self.locks.within(&lower), self.holders.within(&lower));
+                self.row_locks.keep_within(&lower);
             }
             Body::OpenSession { .. } => {
                 self.sessions.insert(timestamp, PendingSession::new(index, timestamp));
@@ -283,6 +288,11 @@ impl Overlay {
     /// Returns the locks after the effects in flight.
     pub(crate) fn locks(&self) -> &Locks {
         &self.locks
+    }
+
+    /// Returns the last entry that is in flight or applied.
+    pub(crate) fn last(&self) -> LogIndex {
+        self.last
     }
 
     /// Returns the holders of intents after the effects in flight.

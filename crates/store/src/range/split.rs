@@ -53,6 +53,7 @@ impl RangeState {
         self.descriptor.end = key;
         self.divide_transactions(&mut child, batch);
         self.divide_leases(&mut child, batch);
+        self.divide_row_locks(&mut child, batch);
         self.descriptor.kind = match self.kind() {
             RangeKind::Unsplit | RangeKind::System => RangeKind::System,
             RangeKind::User => RangeKind::User,
@@ -143,6 +144,7 @@ impl RangeState {
         }
         self.locks.iter().for_each(|lock| put(Local::Lock(lock.transaction), codec::encode_lock(lock)));
         self.commits.iter().for_each(|(id, commit)| put(Local::Commit(*id), codec::encode_commit(commit)));
+        self.row_locks().for_each(|lock| put(Local::RowLock(lock.grant.0), codec::encode_row_lock(lock)));
         put(Local::Applied, codec::encode_applied(&self.applied));
         batch
     }

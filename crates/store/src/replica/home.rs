@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use raft::{FollowerStatus, Time};
+use storage::engine::Engine;
 
 use super::{Context, Now, Replica, Settings};
 use crate::mutant::{Mutant, planted};
@@ -19,7 +20,7 @@ pub(crate) fn has_proved_fit(since: Time, now: Now, settings: &Settings) -> bool
 
 impl Replica {
     /// Notes which voters in better regions are fit, and hands over to the best that has been so for long enough.
-    pub(super) fn follow_system_rule<L, E>(&mut self, context: &Context<'_, L, E>) {
+    pub(super) fn follow_system_rule<L, E: Engine>(&mut self, context: &Context<'_, L, E>) {
         let Some(leadership) = &mut self.leadership else { return };
         let (now, layout, members) = (context.now, self.state.layout(), self.group.configuration());
         let rank = |node| layout.regions.rank(&[], node);

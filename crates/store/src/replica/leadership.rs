@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use raft::{Configuration, FollowerState, LogIndex, NodeId, Status, Target, Term, Time};
+use storage::engine::Engine;
 
 use super::Replica;
 use super::context::Context;
@@ -157,7 +158,7 @@ impl Replica {
     }
 
     /// Starts to transfer the leadership if that will be quick. Returns whether it did.
-    pub(crate) fn hand_over<L, E>(&mut self, context: &Context<'_, L, E>, to: NodeId) -> bool {
+    pub(crate) fn hand_over<L, E: Engine>(&mut self, context: &Context<'_, L, E>, to: NodeId) -> bool {
         self.group.configuration().is_voter(to)
             && !self.is_unsettled()
             && is_near(&self.group.raft().status(context.now.time), to, context.settings)

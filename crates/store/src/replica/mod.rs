@@ -17,7 +17,7 @@
 //!   leadership  Leadership: what a replica has only while it leads
 //!   home        the region in which the system rule wants the leader
 //!   oracle      Timestamps: the timestamp oracle, and the work that waits for it
-//!   txn         Transactions: two-phase commit, wound-wait and staged commits
+//!   txn         Transactions: two-phase commit, wound-wait, staged commits and row locks
 //!   leases      the timers of leases, their keep-alives and their expiry
 //!   etcd        the commands of etcd's API, and the garbage collection of its keyspace
 //!   reshape     splits, merges, and the sizes and loads that lead to them
@@ -262,12 +262,16 @@ impl Replica {
     ///
     /// # Errors
     /// The transfer was refused, and nothing was done.
-    pub fn transfer_leadership<L, E>(
+    pub fn transfer_leadership<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
         to: NodeId,
     ) -> Result<(), TransferError> {
         self.wake(context);
+        // If the log refuses them, the holders of the youngest locks fail as they would after a crash.
+        if !mutant::planted(mutant::Mutant::HandoverLosesRowLocks) {
+            let _ = self.log_row_locks(context, |_| true);
+        }
         self.group.transfer_leadership(context.now.time, to)
     }
 

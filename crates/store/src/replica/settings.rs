@@ -33,6 +33,8 @@ pub struct Settings {
     pub etcd_sweep_delay: Duration,
     /// How long a session lives after its last write.
     pub session_expiry: Duration,
+    /// How long a row lock lasts unless it is renewed.
+    pub lock_lifetime: Duration,
     /// The interval between checks for expired sessions, garbage and other periodic work.
     pub maintenance_interval: Duration,
     /// The limit of waiting requests of one range, for each kind of request.
@@ -107,6 +109,7 @@ impl Default for Settings {
             etcd_retention: Duration::from_secs(24 * 3_600),
             etcd_sweep_delay: Duration::from_secs(60),
             session_expiry: Duration::from_secs(3_600),
+            lock_lifetime: Duration::from_secs(10),
             maintenance_interval: Duration::from_secs(1),
             waiting: 65_536,
             response_bytes: 4 << 20,

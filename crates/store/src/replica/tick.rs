@@ -202,7 +202,7 @@ impl Replica {
 
     /// Hands over the leadership before this node's disk is full. Writes continue while a majority has space, but a
     /// leader cannot be held back like a follower, so a voter with space must take over.
-    fn hand_over_if_short<L, E>(&mut self, context: &Context<'_, L, E>) {
+    fn hand_over_if_short<L, E: Engine>(&mut self, context: &Context<'_, L, E>) {
         let (now, window) = (context.now.time, context.settings.raft.election_timeout);
         let Some(leadership) = &mut self.leadership else { return };
         if context.peers.spare_bytes() > 0 || now < leadership.hand_over_due {
@@ -222,7 +222,7 @@ impl Replica {
             // Writes wait during an attempt, so a failed one is not repeated at once.
             leadership.hand_over_due = now + HAND_OVER_PAUSE * window;
             // This fails while a membership change is in progress, and is tried again later.
-            let _ = self.group.transfer_leadership(now, next.node);
+            let _ = self.transfer_leadership(context, next.node);
         }
     }
 

@@ -21,6 +21,7 @@ mod ranges;
 mod regions;
 mod requests;
 mod restores;
+mod row_locks;
 mod scale;
 mod snapshots;
 mod space;

@@ -36,6 +36,7 @@ fn one(owner: &LockOwner, key: &str, check: Check, intent: Intent) -> Stage {
     let keys = vec![StagedKey { key: bytes(key), check, intent }];
     Stage {
         owner: owner.clone(),
+        session: None,
         attempt: 1,
         since: owner.opened,
         frees_space: false,
@@ -146,10 +147,14 @@ impl World {
     fn lead(&mut self, key: &str, at: usize) -> RangeId {
         self.pass_millis(100);
         let range = self.range_with(key).range;
-        self.administer(self.leader_with(key), AdminRequest::Transfer { range, to: id(at) }).unwrap();
-        self.until("the transfer", |world| world.replica_status(at, range).unwrap().serves_writes);
-        self.pass_millis(50);
+        self.transfer(range, self.leader_with(key), at);
         range
+    }
+
+    pub fn transfer(&mut self, range: RangeId, from: usize, to: usize) {
+        self.administer(from, AdminRequest::Transfer { range, to: id(to) }).unwrap();
+        self.until("the transfer", |world| world.replica_status(to, range).unwrap().serves_writes);
+        self.pass_millis(50);
     }
 
     /// Returns the node with the clock, and the two others.

@@ -79,7 +79,11 @@ fn column(path: &str, prefix: &str) -> usize {
             "Begin" | "OpenSession" | "Settle" | "CloseSession" | "Hold" | "ReleaseHold",
         ) => 3,
         ("/kvcluster.v1.Kv", method)
-            if prefix == "app/" && !matches!(method, "RaiseBarrier" | "Stage" | "Resolve") =>
+            if prefix == "app/"
+                && !matches!(
+                    method,
+                    "RaiseBarrier" | "Stage" | "Resolve" | "LockRows" | "RenewLocks" | "UnlockRows"
+                ) =>
         {
             1
         }

@@ -323,6 +323,7 @@ impl World {
         Ok(self.watch_answered(token, answer)
             || self.holder_answered(token, answer)?
             || self.stager_answered(token, answer)?
+            || self.locker_answered(token, answer)
             || self.etcd_answered(token, answer)?)
     }
 
@@ -496,7 +497,11 @@ impl World {
                 self.coverage.hit(Mark::LockStranded);
                 self.again(client)
             }
-            RequestError::LockedBy { .. } if matches!(op.request, Request::Write(_)) => self.again(client),
+            RequestError::LockedBy { .. } | RequestError::RowLocked { .. }
+                if matches!(op.request, Request::Write(_)) =>
+            {
+                self.again(client)
+            }
             RequestError::DiskReserve { nodes } => {
                 self.coverage.hit(Mark::DiskReserve);
                 let was_short = |node| self.address.get(node).is_some_and(|host| self.hosts[*host].was_short);
@@ -544,6 +549,7 @@ impl World {
             | RequestError::AlreadyAcknowledged { .. }
             | RequestError::NotOwner { .. }
             | RequestError::LockedBy { .. }
+            | RequestError::RowLocked { .. }
             | RequestError::SpansRanges { .. }
             | RequestError::NeedsUpgrade { .. }
             | RequestError::BookmarkChanged

@@ -67,6 +67,8 @@ pub enum Event {
     HoldLock { holder: usize },
     /// A client that stages its commits makes its next request.
     Stage { stager: usize },
+    /// A client with row locks makes its next request.
+    LockRows { locker: usize },
     /// Something happens to the clients of the etcd keyspace.
     Etcd(etcd::Event),
     /// A request that is only sent once has reached its deadline.
@@ -134,6 +136,7 @@ impl Event {
             | Event::TickWatches { .. }
             | Event::HoldLock { .. }
             | Event::Stage { .. }
+            | Event::LockRows { .. }
             | Event::Etcd(_)
             | Event::Lost { .. }
             | Event::Fault(_)

@@ -146,6 +146,7 @@ impl World {
         self.clients.iter_mut().for_each(Client::stop);
         self.watchers.stop();
         self.holders.stop();
+        self.lockers.stop();
         self.healing.iter_mut().for_each(|healing| healing.stage = Stage::Settling { is_last });
     }
 
@@ -194,6 +195,9 @@ impl World {
             return Some("a staged commit has not ended".to_owned());
         }
         let mut ranges = self.monitor.ranges.values().filter(|range| !range.is_merged);
+        if !self.lockers.is_idle() || ranges.clone().any(|range| range.state.row_locks().len() > 0) {
+            return Some("a row lock has not ended".to_owned());
+        }
         if !self.holders.is_idle() || ranges.any(|range| !range.state.leases().is_empty()) {
             return Some("a lease has not ended".to_owned());
         }

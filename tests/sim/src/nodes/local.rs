@@ -42,7 +42,8 @@ impl LocalRules {
 
     /// Returns whether a write that was sent at some time may be early.
     pub fn allow(&self, write: &Write, sent: u64) -> bool {
-        let is_strict = |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_));
+        let is_strict =
+            |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_) | Test::Held(_));
         let changed = write.operations.iter().filter_map(|operation| match operation {
             Operation::Put { key, .. } | Operation::PutWithTtl { key, .. } | Operation::Delete { key } => {
                 Some(key)

@@ -24,6 +24,7 @@
 //!              ambush: faults in the middle of them
 //!   watchers   clients that watch keys; holders: clients that take locks with leases
 //!   stagers    clients that stage their commits
+//!   lockers    clients that take row locks
 //!   etcd       clients of the etcd keyspace, and its model
 //!   tails      the parts of the log that leaders keep for followers that catch up
 //! ```
@@ -49,6 +50,7 @@ mod holders;
 pub mod host;
 mod inject;
 pub mod local;
+mod lockers;
 pub mod model;
 pub mod monitor;
 mod moves;
@@ -165,6 +167,14 @@ const IN_SCENARIOS: &[Mutant] = &[
     Mutant::DropsBelowIntents,
     Mutant::FreezesWithIntents,
     Mutant::LargeCommitBuffered,
+    Mutant::RenewsUnconfirmed,
+    Mutant::ExistsPassesRowLocks,
+    Mutant::AbortEndsRowLocks,
+    Mutant::DurableLockUnlogged,
+    Mutant::HandoverLosesRowLocks,
+    Mutant::SplitLosesRowLocks,
+    Mutant::ChildForgetsRowLocks,
+    Mutant::FreezesWithRowLocks,
 ];
 
 fn is_of_etcd(mutant: Mutant) -> bool {
@@ -173,6 +183,10 @@ fn is_of_etcd(mutant: Mutant) -> bool {
 
 fn is_of_staging(mutant: Mutant) -> bool {
     mutant >= Mutant::ReadIgnoresIntents
+}
+
+fn is_of_row_locks(mutant: Mutant) -> bool {
+    mutant >= Mutant::LostLockCommits
 }
 
 /// Whole nodes on simulated hosts.
@@ -196,7 +210,11 @@ impl Simulation for Nodes {
 
     fn is_hunted_in(mutant: Mutant, seed: u64) -> bool {
         // The bugs are in this order: those of one range, of several, of transactions, of moves, of watches and
-        // leases, of the barrier, of regions, of the etcd keyspace, and of staged commits.
+        // leases, of the barrier, of regions, of the etcd keyspace, of staged commits, and of row locks.
+        if is_of_row_locks(mutant) {
+            return Plan::has_row_locks(seed)
+                && (mutant != Mutant::GrantPassesIntents || Plan::has_staging(seed));
+        }
         if is_of_staging(mutant) {
             return Plan::has_staging(seed)
                 && Plan::splits(seed)
@@ -238,6 +256,9 @@ impl Simulation for Nodes {
         }
         if Plan::has_staging(job.seed) && job.mutant.is_none_or(is_of_staging) {
             plan.add_staging(job.seed);
+        }
+        if Plan::has_row_locks(job.seed) && job.mutant.is_none_or(is_of_row_locks) {
+            plan.add_row_locks();
         }
         match guarded(|| World::new(plan, job.seed, Trace::new(job.keep_text))) {
             Ok(mut world) => {

@@ -201,8 +201,8 @@ impl Model {
         match &condition.test {
             Test::Exists => found.is_some(),
             Test::Absent => found.is_none(),
-            // It has a check of its own.
-            Test::BarrierAtMost(_) => true,
+            // These have checks of their own.
+            Test::BarrierAtMost(_) | Test::Held(_) => true,
             Test::ValueIs(value) => found.is_some_and(|(_, found)| found == value),
             Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |(version, _)| version) == *version,
             Test::Unchanged { since, end } => {

@@ -134,6 +134,12 @@ impl Reference {
                     format!("{effects:?} in {:?}", self.descriptor()),
                 ));
             }
+            Body::RowLocks(logged) if !logged.held.iter().all(|lock| self.has(&lock.key)) => {
+                return Err(broken(
+                    "a range locks only its own keys",
+                    format!("{effects:?} in {:?}", self.descriptor()),
+                ));
+            }
             Body::Written(written) | Body::Commit(written, _) => {
                 self.written_at = now;
                 if !written.changes.iter().all(|change| self.has(&change.key)) {
@@ -247,6 +253,9 @@ impl Monitor {
                 let effects = mutant::without(|| decode(bytes));
                 let effects = effects.map_err(|error| broken("applied commands can be decoded", error))?;
                 reference.command(now, &effects)?;
+                if !effects.body.takes_timestamp() {
+                    return mutant::without(|| self.follow(host, range, entry));
+                }
                 self.rules.command_of(range, now, &effects)?;
                 if let Some(other) = self.model.commands.get(&effects.timestamp) {
                     return Err(broken("a timestamp has one command", format!("{other:?} and {effects:?}")));

@@ -60,6 +60,8 @@ pub struct Plan {
     pub holders: usize,
     /// Number of clients that stage their commits.
     pub stagers: usize,
+    /// The number of clients that take row locks.
+    pub lockers: usize,
     /// The settings of the streams of etcd watches, if the etcd keyspace has clients.
     pub etcd: Option<watch::etcd::Settings>,
     /// Number of keys in use.
@@ -157,6 +159,12 @@ impl Plan {
     #[must_use]
     pub fn has_staging(seed: u64) -> bool {
         seed % 5 == 2
+    }
+
+    /// Returns whether a seed may [add](Plan::add_row_locks) clients that take row locks.
+    #[must_use]
+    pub fn has_row_locks(seed: u64) -> bool {
+        matches!(seed % 10, 2 | 9)
     }
 
     /// Draws the plan of `seed`.
@@ -271,6 +279,16 @@ impl Plan {
         // Their requests come on top of those of the other clients, and only a part of all may wait.
         Arc::make_mut(&mut self.settings.raft).pending_reads += 8 * self.stagers;
         self.settings.waiting += 8 * self.stagers;
+    }
+
+    /// Adds clients that take row locks, if the cluster can serve them.
+    pub fn add_row_locks(&mut self) {
+        if self.is_overloaded() {
+            return;
+        }
+        (self.lockers, self.settings.lock_lifetime) = (3, Duration::from_nanos(2 * self.election));
+        Arc::make_mut(&mut self.settings.raft).pending_reads += 8 * self.lockers;
+        self.settings.waiting += 8 * self.lockers;
     }
 
     fn add_regions(&mut self, rng: &mut Rng) {
@@ -392,6 +410,7 @@ impl Plan {
             watches: watch::Settings::default(),
             holders: 0,
             stagers: 0,
+            lockers: 0,
             etcd: None,
             keys: rng.range(2, 8) as usize,
             reads: rng.pick(&[200, 400, 600]),

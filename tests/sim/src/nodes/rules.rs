@@ -196,6 +196,7 @@ impl Rules {
             | Body::ForgetCommits(_)
             | Body::Stage(_)
             | Body::ResolveIntents(_)
+            | Body::RowLocks(_)
             | Body::SetClusterVersion { .. } => {}
             _ => return broken("a command is in the right kind of range"),
         }
@@ -299,6 +300,7 @@ impl Rules {
             | Body::Etcd(_)
             | Body::Stage(_)
             | Body::ResolveIntents(_)
+            | Body::RowLocks(_)
             | Body::KeepAlive(_)
             | Body::Written(_)
             | Body::ConditionFailed(_)

@@ -154,7 +154,15 @@ impl Transaction {
             Step::Stage(spans, keys) => {
                 let (attempt, since, spans) = (self.attempt, self.since, spans.clone());
                 let keys = if spans.is_empty() { keys.clone() } else { Vec::new() };
-                Request::Stage(Box::new(Stage { owner, attempt, since, frees_space: false, keys, spans }))
+                Request::Stage(Box::new(Stage {
+                    owner,
+                    session: None,
+                    attempt,
+                    since,
+                    frees_space: false,
+                    keys,
+                    spans,
+                }))
             }
             Step::Validate(spans) => {
                 let keys = spans.first()?.clone();

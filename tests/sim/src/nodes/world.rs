@@ -24,6 +24,7 @@ use super::heal::Healing;
 use super::history::Done;
 use super::holders::Holders;
 use super::host::{Disk, Host};
+use super::lockers::Lockers;
 use super::monitor::Monitor;
 use super::operator::Operator;
 use super::outside::Outside;
@@ -57,6 +58,7 @@ pub struct World {
     pub(crate) watchers: Watchers,
     pub(crate) holders: Holders,
     pub(crate) stagers: Stagers,
+    pub(crate) lockers: Lockers,
     pub(crate) etcd: Etcd,
     /// The client that waits for each token.
     pub(crate) waiting: BTreeMap<u64, usize>,
@@ -118,6 +120,7 @@ impl World {
             watchers: Watchers::new(&plan),
             holders: Holders::new(&plan),
             stagers: Stagers::new(&plan),
+            lockers: Lockers::new(&plan),
             etcd: Etcd::default(),
             operator: Operator::new(plan.voters, plan.learners),
             outside: None,
@@ -185,9 +188,9 @@ impl World {
         }
         let watchers = (0..self.plan.watchers).map(|watcher| Event::ReadWatch { watcher });
         let holders = (0..self.plan.holders).map(|holder| Event::HoldLock { holder });
-        for event in
-            watchers.chain(holders).chain((0..self.plan.stagers).map(|stager| Event::Stage { stager }))
-        {
+        let stagers = (0..self.plan.stagers).map(|stager| Event::Stage { stager });
+        let lockers = (0..self.plan.lockers).map(|locker| Event::LockRows { locker });
+        for event in watchers.chain(holders).chain(stagers).chain(lockers) {
             self.queue.push(self.plan.election + self.rng.client.below(self.plan.election), event);
         }
         self.schedule_etcd();
@@ -242,6 +245,7 @@ impl World {
         self.watchers.check(model, &self.history)?;
         self.barrier.check(&self.history)?;
         self.holders.check(&self.monitor)?;
+        self.lockers.check(model)?;
         self.checked += self.check_etcd()?;
         self.check_gets()
     }
@@ -296,6 +300,10 @@ impl World {
             }
             Event::Stage { stager } => {
                 self.stage(stager);
+                Ok(())
+            }
+            Event::LockRows { locker } => {
+                self.lock_rows(locker);
                 Ok(())
             }
             Event::Etcd(event) => self.dispatch_etcd(event),

@@ -102,6 +102,7 @@ pub fn decode(bytes: &Bytes) -> Result<Effects, DecodeError> {
         kind::ETCD => Body::Etcd(Box::new(reader.etcd_update()?)),
         kind::STAGE => Body::Stage(Box::new(reader.staged()?)),
         kind::RESOLVE_INTENTS => Body::ResolveIntents(Box::new(reader.resolved_intents()?)),
+        kind::ROW_LOCKS => Body::RowLocks(reader.logged_locks()?),
         kind::BARRIER => Body::Barrier(reader.number()?),
         kind::SET_POLICY => Body::SetPolicy { content: reader.sized()? },
         kind::EXPIRE_SESSIONS => Body::ExpireSessions { floor: reader.timestamp()? },

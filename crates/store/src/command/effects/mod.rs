@@ -90,6 +90,7 @@ mod kind {
     pub const ETCD: u8 = 36;
     pub const STAGE: u8 = 37;
     pub const RESOLVE_INTENTS: u8 = 38;
+    pub const ROW_LOCKS: u8 = 39;
     /// Added to a kind if some of its changes have a TTL.
     pub const LEASED: u8 = 0x40;
     /// Added to a kind if an anchor follows the body.

@@ -13,6 +13,7 @@ use crate::command::etcd;
 use crate::command::intent::{ResolvedIntents, Staged};
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
+use crate::command::row_lock::LoggedLocks;
 use crate::command::transaction::{Commit, Lock};
 use crate::types::{ClusterVersion, Owner};
 
@@ -140,6 +141,8 @@ pub enum Body {
     Stage(Box<Staged>),
     /// Turns intents into versions, or discards them.
     ResolveIntents(Box<ResolvedIntents>),
+    /// Stores row locks for the next leader, or removes them.
+    RowLocks(LoggedLocks),
 }
 
 /// A key that has changed since it was read.
@@ -281,6 +284,13 @@ impl Body {
         matches!(self, Body::Split(_) | Body::Merge(_))
     }
 
+    /// Returns whether its entry has a timestamp of its own. Otherwise it repeats that of the entry before it, so a leader can
+    /// propose it at once, without the oracle.
+    #[must_use]
+    pub fn takes_timestamp(&self) -> bool {
+        !matches!(self, Body::RowLocks(_))
+    }
+
     /// Returns the changes that it makes or locks.
     pub(super) fn changes(&self) -> &[Change] {
         match self {
@@ -304,6 +314,11 @@ impl Body {
 }
 
 impl Effects {
+    /// Returns whether they may follow an entry with this timestamp.
+    pub(crate) fn may_follow(&self, previous: Timestamp) -> bool {
+        if self.body.takes_timestamp() { self.timestamp > previous } else { self.timestamp == previous }
+    }
+
     /// Returns the record of the session's write whose outcome these effects determine.
     #[must_use]
     pub fn record(&self) -> Option<&Record> {

@@ -27,7 +27,7 @@ const CONFLICT: u8 = 0x80;
 const REPLACES: u8 = 0x40;
 
 impl Mode {
-    fn kind(self) -> u8 {
+    pub(crate) fn kind(self) -> u8 {
         match self {
             Mode::KeyShare => KEY_SHARE,
             Mode::Share => SHARE,
@@ -36,7 +36,7 @@ impl Mode {
         }
     }
 
-    fn of_kind(kind: u8) -> Result<Self, Malformed> {
+    pub(crate) fn of_kind(kind: u8) -> Result<Self, Malformed> {
         Ok(match kind {
             KEY_SHARE => Mode::KeyShare,
             SHARE => Mode::Share,

@@ -20,7 +20,7 @@ use keys::{Bounds, Timestamp};
 
 use super::effects::Change;
 use super::request::Versioned;
-use super::transaction::{Access, Keys};
+use super::transaction::Access;
 use crate::mutant::{Mutant, planted};
 
 /// A transaction that stages its changes.
@@ -183,6 +183,8 @@ pub struct StagedKey {
 pub struct Stage {
     /// The transaction.
     pub owner: LockOwner,
+    /// The SQL session whose [row locks](super::row_lock) are not in its way.
+    pub session: Option<u64>,
     /// A higher attempt replaces the owner's intent on a key.
     pub attempt: u32,
     /// The timestamp at which the keys were read.
@@ -221,10 +223,7 @@ impl Stage {
 
     /// Returns its keys as the locks of two-phase commit see them.
     pub(crate) fn accesses(&self) -> impl Iterator<Item = Access> {
-        let keys = self.keys.iter().map(|StagedKey { key, intent, .. }| Access {
-            keys: Keys { start: key.clone(), end: None },
-            is_exclusive: intent.mode() > Mode::Share,
-        });
+        let keys = self.keys.iter().map(|StagedKey { key, intent, .. }| intent.mode().access(key));
         keys.chain(self.spans.iter().map(|span| Access { keys: span.into(), is_exclusive: false }))
     }
 }

@@ -5,7 +5,7 @@ use keys::Timestamp;
 use raft::{NodeId, RangeId};
 use thiserror::Error;
 
-use crate::command::intent::LockOwner;
+use crate::command::intent::{LockOwner, Mode};
 use crate::types::ClusterVersion;
 
 fn leader_hint(leader: Option<NodeId>) -> String {
@@ -83,6 +83,14 @@ pub enum RequestError {
     LockedBy {
         /// The owner.
         owner: LockOwner,
+    },
+    /// An SQL session has a row lock that is in the way. Nothing was done.
+    #[error("the key \"{}\" is locked by an SQL transaction: retry once that has ended", key.escape_ascii())]
+    RowLocked {
+        /// The key of the lock.
+        key: Bytes,
+        /// The mode in which the request needs the key.
+        mode: Mode,
     },
     /// The versions at the requested timestamp may be gone.
     #[error("timestamp {timestamp} is too old: the oldest that can still be read is {oldest}")]

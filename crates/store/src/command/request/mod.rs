@@ -16,7 +16,7 @@ pub use limits::Limits;
 pub use read::{Consistency, Page, Query, Read, Row, Scan, Versioned};
 pub use requester::Requester;
 pub(crate) use write::VERSION_BYTES;
-pub use write::{Attempt, Condition, Operation, Test, Write, WriteOutcome};
+pub use write::{Attempt, Condition, Held, Operation, Test, Write, WriteOutcome};
 
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use crate::command::bookmark::Bookmark;
 use crate::command::etcd;
 use crate::command::intent::{LockOwner, Stage};
 use crate::command::layout::LayoutChange;
+use crate::command::row_lock::{Grant, LockRows, LockedRows, Renewal, UnlockRows};
 use crate::command::transaction::{Access, Message, Priority, TxnStep};
 
 /// The caller's name for a request; it comes back with the response.
@@ -75,6 +76,12 @@ pub enum Request {
         /// Where to look for them.
         keys: Bounds,
     },
+    /// Take row locks.
+    LockRows(Box<LockRows>),
+    /// Keep row locks from expiring, and find out whether they are still held. A range takes some at the front.
+    RenewLocks(Vec<(Bytes, Grant)>),
+    /// End row locks.
+    UnlockRows(UnlockRows),
     /// Take a step for a transaction. Only stores send this to each other.
     TxnStep(Box<Message>),
     /// Report the outcome of a write of a session. If the write did not take effect, it never will.
@@ -159,6 +166,7 @@ impl Request {
         match self {
             Request::Etcd(command) => command.size(),
             Request::Stage(stage) => stage.size(),
+            Request::LockRows(request) => request.size(),
             _ => self.write().map_or(0, Write::size),
         }
     }
@@ -268,6 +276,15 @@ pub enum Response {
         /// Where to go on, unless the whole span is done.
         resume: Option<Bytes>,
     },
+    /// Row locks were taken.
+    Locked(LockedRows),
+    /// The first of some row locks were renewed, as far as they lie in one range.
+    Renewed(Vec<Renewal>),
+    /// Row locks were ended.
+    Unlocked {
+        /// Where the next range begins, if there is one.
+        resume: Option<Bytes>,
+    },
     /// The answer to [`Request::TxnStep`].
     TxnStep(Box<TxnStep>),
     /// A session was opened. Its id is its timestamp.
@@ -294,6 +311,7 @@ impl Response {
                 value.as_ref().map_or(0, Bytes::len)
             }
             Response::Changes(page) => page.events.iter().map(Event::size).sum(),
+            Response::Locked(locked) => locked.rows.iter().flat_map(|row| &row.value).map(Bytes::len).sum(),
             Response::TxnStep(step) => step.size(),
             Response::Etcd(outcome) => (**outcome).as_ref().map_or(0, etcd::Response::size),
             Response::Write(_)
@@ -303,6 +321,8 @@ impl Response {
             | Response::Claimed { .. }
             | Response::Staged { .. }
             | Response::Resolved { .. }
+            | Response::Renewed(_)
+            | Response::Unlocked { .. }
             | Response::Session(_)
             | Response::Hold { .. }
             | Response::Done => 0,

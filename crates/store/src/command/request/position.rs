@@ -54,6 +54,11 @@ impl Request {
             Request::TxnStep(message) => Some(KeyPosition::at(&message.to)),
             Request::Stage(stage) => Some(KeyPosition::at(stage.first_key())),
             Request::Resolve { keys, .. } => Some(KeyPosition::at(&keys.start)),
+            Request::LockRows(request) => Some(KeyPosition::at(request.first_key())),
+            Request::RenewLocks(locks) => {
+                Some(KeyPosition::at(locks.first().map_or(&[][..], |(key, _)| key)))
+            }
+            Request::UnlockRows(request) => Some(KeyPosition::at(&request.key)),
             Request::Begin
             | Request::CatchUp
             | Request::ChangeLayout(_)

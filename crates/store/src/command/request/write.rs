@@ -4,6 +4,8 @@ use bytes::Bytes;
 use keys::Timestamp;
 use storage::Ttl;
 
+use crate::command::intent::Mode;
+use crate::command::row_lock::Grant;
 use crate::command::transaction::Priority;
 
 /// About how many bytes a version takes on disk beyond its key and its value.
@@ -50,6 +52,19 @@ pub enum Test {
     /// The barrier is no higher than this. The key must be the write's [first key](Write::first_key), so that the test
     /// is made where the write gets its timestamp.
     BarrierAtMost(u64),
+    /// A row lock on the key has been held ever since it was granted. The row locks of its session do not stop the write.
+    Held(Held),
+}
+
+/// A row lock that a write commits under.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Held {
+    /// Its name.
+    pub grant: Grant,
+    /// Its mode.
+    pub mode: Mode,
+    /// Whether it outlasts the write. Otherwise it ends once the write takes effect.
+    pub stays: bool,
 }
 
 /// A change of keys.
@@ -111,7 +126,8 @@ impl Write {
             | Test::Absent
             | Test::VersionIs(_)
             | Test::Unchanged { .. }
-            | Test::BarrierAtMost(_) => key.len(),
+            | Test::BarrierAtMost(_)
+            | Test::Held(_) => key.len(),
         });
         let changed = self.operations.iter().map(|operation| match operation {
             Operation::Put { key, value } | Operation::PutWithTtl { key, value, .. } => {
@@ -129,6 +145,14 @@ impl Write {
     pub(crate) fn snapshots(&self) -> impl Iterator<Item = Timestamp> {
         self.conditions.iter().filter_map(|condition| match condition.test {
             Test::Unchanged { since, .. } => Some(since),
+            _ => None,
+        })
+    }
+
+    /// Returns the row locks that it commits under, with their keys.
+    pub(crate) fn held(&self) -> impl Iterator<Item = (&Bytes, Held)> {
+        self.conditions.iter().filter_map(|condition| match condition.test {
+            Test::Held(held) => Some((&condition.key, held)),
             _ => None,
         })
     }

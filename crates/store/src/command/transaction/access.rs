@@ -5,6 +5,7 @@ use keys::{Bounds, KeyPosition, LOWEST_KEY};
 
 use crate::command::intent::behind;
 use crate::command::request::{Condition, Operation, Test, Write};
+use crate::mutant::{Mutant, planted};
 
 /// One key, or a span of keys.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -103,7 +104,11 @@ impl Operation {
 
 impl Write {
     pub(crate) fn accesses(&self) -> impl Iterator<Item = Access> {
-        let tested = self.conditions.iter().map(|of| Access { keys: of.keys(), is_exclusive: false });
+        // A prepared part stands in for its row locks, which a new leader may not have.
+        let tested = self.conditions.iter().map(|of| match of.test {
+            Test::Held(held) if !planted(Mutant::PreparedLockIsShared) => held.mode.access(&of.key),
+            _ => Access { keys: of.keys(), is_exclusive: false },
+        });
         tested.chain(self.operations.iter().map(|of| Access { keys: of.keys(), is_exclusive: true }))
     }
 }

@@ -11,9 +11,11 @@ use keys::{Bounds, Timestamp};
 use raft::NodeId;
 
 use super::{Access, Commit, Failure, Found, Keys, Lock, Message, Priority, TxnStep, Vote};
+use crate::command::intent::Mode;
 use crate::command::intent::Verdict;
 use crate::command::request::limited::LIMITED;
-use crate::command::request::{Condition, Operation, RequestError, Test, Write};
+use crate::command::request::{Condition, Held, Operation, RequestError, Test, Write};
+use crate::command::row_lock::Grant;
 use crate::types::codec::{Malformed, Reader, Sink, Writer};
 
 const PREPARE: u8 = 1;
@@ -31,12 +33,13 @@ const IN_THE_FUTURE: u8 = 11;
 const DISK_RESERVE: u8 = 12;
 const SPANS_RANGES: u8 = 13;
 const UNAVAILABLE: u8 = 14;
-// Only intents lead to the following, so no older program gets them.
+// Only intents and row locks lead to the following, so no older program gets them.
 const LOCKED_BY: u8 = 15;
 const READ_RECORD: u8 = 16;
 const OPEN: u8 = 17;
 const COMMITTED: u8 = 18;
 const MISSING: u8 = 19;
+const ROW_LOCKED: u8 = 20;
 
 // Tests.
 const EXISTS: u8 = 1;
@@ -45,6 +48,7 @@ const VALUE_IS: u8 = 3;
 const VERSION_IS: u8 = 4;
 const UNCHANGED: u8 = 5;
 const BARRIER_AT_MOST: u8 = 6;
+const HELD: u8 = 7;
 
 /// As the last condition of a part, this stands for [`Write::frees_space`]. No part has it otherwise, since only the anchor
 /// tests the barrier. Older programs would drop a whole envelope for a new field. They find that this always holds.
@@ -171,6 +175,12 @@ impl<S: Sink> Writer<'_, S> {
                 self.byte(BARRIER_AT_MOST);
                 self.number(*barrier);
             }
+            Test::Held(Held { grant, mode, stays }) => {
+                self.byte(HELD);
+                self.number(grant.0);
+                self.byte(mode.kind());
+                self.flag(*stays);
+            }
         }
     }
 
@@ -223,6 +233,11 @@ impl<S: Sink> Writer<'_, S> {
             RequestError::LockedBy { owner } => {
                 self.byte(LOCKED_BY);
                 self.lock_owner(owner);
+            }
+            RequestError::RowLocked { key, mode } => {
+                self.byte(ROW_LOCKED);
+                self.sized(key);
+                self.byte(mode.kind());
             }
             _ => self.byte(UNAVAILABLE),
         }
@@ -309,6 +324,11 @@ impl Reader<'_> {
             VERSION_IS => Test::VersionIs(self.timestamp()?),
             UNCHANGED => Test::Unchanged { since: self.timestamp()?, end: self.optional()? },
             BARRIER_AT_MOST => Test::BarrierAtMost(self.number()?),
+            HELD => Test::Held(Held {
+                grant: Grant(self.number()?),
+                mode: Mode::of_kind(self.byte()?)?,
+                stays: self.flag()?,
+            }),
             found => return Err(Malformed::UnknownFlag { found }),
         };
         Ok(Condition { key, test })
@@ -343,6 +363,7 @@ impl Reader<'_> {
             DISK_RESERVE => RequestError::DiskReserve { nodes: self.list(|from| from.number().map(NodeId))? },
             SPANS_RANGES => RequestError::SpansRanges { boundary: self.sized()? },
             LOCKED_BY => RequestError::LockedBy { owner: self.lock_owner()? },
+            ROW_LOCKED => RequestError::RowLocked { key: self.sized()?, mode: Mode::of_kind(self.byte()?)? },
             UNAVAILABLE => RequestError::NoLeader,
             found => return Err(Malformed::UnknownFlag { found }),
         })

@@ -90,7 +90,7 @@ impl Vote {
     /// Returns the vote for an error, unless the error passes by itself. The coordinator then repeats its message.
     #[must_use]
     pub fn refusing(error: RequestError) -> Option<Self> {
-        use RequestError::{DiskReserve, InTheFuture, LockedBy, SpansRanges, TooLarge, TooOld};
+        use RequestError::{DiskReserve, InTheFuture, LockedBy, RowLocked, SpansRanges, TooLarge, TooOld};
         matches!(
             error,
             TooLarge { .. }
@@ -99,6 +99,7 @@ impl Vote {
                 | DiskReserve { .. }
                 | SpansRanges { .. }
                 | LockedBy { .. }
+                | RowLocked { .. }
         )
         .then_some(Vote::Refused(error))
     }

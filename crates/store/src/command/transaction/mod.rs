@@ -89,8 +89,12 @@ pub struct TransactionCounters {
     pub intents_committed: u64,
     /// Intents that were removed without a version.
     pub intents_discarded: u64,
-    /// Requests that were refused because of an open owner.
+    /// Requests that were refused because of an open owner, or of a row lock.
     pub locked_out: u64,
+    /// Row locks that were granted.
+    pub rows_locked: u64,
+    /// Row locks that nobody renewed or released in time.
+    pub row_locks_expired: u64,
 }
 
 impl std::ops::AddAssign for TransactionCounters {
@@ -110,6 +114,8 @@ impl std::ops::AddAssign for TransactionCounters {
             intents_committed: self.intents_committed + other.intents_committed,
             intents_discarded: self.intents_discarded + other.intents_discarded,
             locked_out: self.locked_out + other.locked_out,
+            rows_locked: self.rows_locked + other.rows_locked,
+            row_locks_expired: self.row_locks_expired + other.row_locks_expired,
         };
     }
 }

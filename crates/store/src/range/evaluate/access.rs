@@ -57,6 +57,9 @@ impl<E: Engine> Evaluator<'_, E> {
             | Request::TxnStep(_)
             | Request::Stage(_)
             | Request::Resolve { .. }
+            | Request::LockRows(_)
+            | Request::RenewLocks(_)
+            | Request::UnlockRows(_)
             | Request::Split { .. }
             | Request::Unpin { .. }
             | Request::ChangeLayout(_)

@@ -67,6 +67,14 @@ impl<E: Engine> Evaluator<'_, E> {
                 }
                 continue;
             }
+            if let Test::Held(held) = condition.test {
+                let entry = self.overlay.row_locks.held(&condition.key, held.grant);
+                if entry.is_none_or(|entry| entry.lock.mode != held.mode) && !planted(Mutant::LostLockCommits)
+                {
+                    return Ok(Some(Failure { index, version: Timestamp::ZERO, found: Found::Value(None) }));
+                }
+                continue;
+            }
             if let Test::Unchanged { since, .. } = condition.test {
                 match self.first_change(index, &condition.keys(), since, lookup)? {
                     Some((key, version)) => {
@@ -133,6 +141,6 @@ pub(super) fn holds(test: &Test, found: Option<&Versioned>) -> bool {
         Test::ValueIs(value) => found.is_some_and(|found| found.value == value),
         Test::VersionIs(version) => found.map_or(Timestamp::ZERO, |found| found.version) == *version,
         Test::Unchanged { since, end } => end.is_none() && found.is_some_and(|found| found.version <= *since),
-        Test::BarrierAtMost(_) => false,
+        Test::BarrierAtMost(_) | Test::Held(_) => false,
     }
 }

@@ -15,6 +15,7 @@ pub(super) fn fingerprint(conditions: &[Condition], operations: &[Operation]) ->
         Test::ValueIs(value) => part(2, &condition.key, value),
         Test::VersionIs(version) => part(3, &condition.key, &version.0.to_le_bytes()),
         Test::BarrierAtMost(barrier) => part(10, &condition.key, &barrier.to_le_bytes()),
+        Test::Held(held) => part(11, &condition.key, &held.grant.0.to_le_bytes()),
         Test::Unchanged { since, end: None } => part(7, &condition.key, &since.0.to_le_bytes()),
         Test::Unchanged { since, end: Some(end) } => {
             part(8, &condition.key, &[&since.0.to_le_bytes(), &end[..]].concat())

@@ -16,6 +16,7 @@ mod obstruction;
 mod operations;
 mod prescan;
 mod resolve_intents;
+mod row_locks;
 mod session;
 mod session_use;
 mod split;
@@ -26,6 +27,7 @@ mod transaction;
 pub(crate) use obstruction::Obstruction;
 pub use prescan::Prescan;
 pub(crate) use resolve_intents::Wanted;
+pub(crate) use row_locks::Candidate;
 pub use system::Tick;
 pub(crate) use transaction::Voted;
 

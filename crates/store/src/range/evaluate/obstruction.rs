@@ -26,16 +26,20 @@ pub(crate) struct Obstruction {
 }
 
 /// What a request needs of some keys.
-struct Need {
-    keys: Keys,
-    mode: Mode,
+pub(super) struct Need {
+    pub(super) keys: Keys,
+    pub(super) mode: Mode,
     /// Whether it asks if the key has a value. A staged put only leaves that open if there is none yet.
     asks_existence: bool,
 }
 
 impl Need {
-    fn of_key(key: &Bytes, mode: Mode) -> Self {
+    pub(super) fn of_key(key: &Bytes, mode: Mode) -> Self {
         Self { keys: Keys { start: key.clone(), end: None }, mode, asks_existence: false }
+    }
+
+    pub(super) fn of_lock(key: &Bytes, mode: Mode) -> Self {
+        Self { asks_existence: true, ..Self::of_key(key, mode) }
     }
 
     fn is_in(&self, set: &KeySet) -> bool {
@@ -47,9 +51,20 @@ impl Need {
     }
 }
 
+impl Operation {
+    pub(super) fn need(&self) -> Need {
+        let mode = match self {
+            Operation::Put { .. } | Operation::PutWithTtl { .. } => Mode::NoKeyUpdate,
+            Operation::Delete { .. } | Operation::DeleteRange { .. } => Mode::Update,
+        };
+        Need { keys: self.keys(), mode, asks_existence: false }
+    }
+}
+
 fn needs_of_write(write: &Write) -> Vec<Need> {
     let tested = write.conditions.iter().filter(|condition| {
-        !matches!(condition.test, Test::BarrierAtMost(_)) && !planted(Mutant::ConditionPassesIntents)
+        !matches!(condition.test, Test::BarrierAtMost(_) | Test::Held(_))
+            && !planted(Mutant::ConditionPassesIntents)
     });
     let tested = tested.map(|condition| {
         let asks_existence = condition.test == Test::Exists;
@@ -59,17 +74,13 @@ fn needs_of_write(write: &Write) -> Vec<Need> {
             asks_existence,
         }
     });
-    let changed = write.operations.iter().filter(|_| !planted(Mutant::WritePassesIntents)).map(|operation| {
-        let mode = match operation {
-            Operation::Put { .. } | Operation::PutWithTtl { .. } => Mode::NoKeyUpdate,
-            Operation::Delete { .. } | Operation::DeleteRange { .. } => Mode::Update,
-        };
-        Need { keys: operation.keys(), mode, asks_existence: false }
-    });
+    let changed =
+        write.operations.iter().filter(|_| !planted(Mutant::WritePassesIntents)).map(Operation::need);
     tested.chain(changed).collect()
 }
 
-fn needs_of_stage(stage: &Stage) -> Vec<Need> {
+/// Returns what a stage needs of its single keys.
+pub(super) fn needs_of_keys(stage: &Stage) -> Vec<Need> {
     let keys = stage.keys.iter().map(|staged| {
         let least = match staged.check {
             Check::None | Check::Exists => Mode::KeyShare,
@@ -80,9 +91,13 @@ fn needs_of_stage(stage: &Stage) -> Vec<Need> {
             ..Need::of_key(&staged.key, staged.intent.mode().max(least))
         }
     });
+    keys.collect()
+}
+
+fn needs_of_stage(stage: &Stage) -> Vec<Need> {
     let spans =
         stage.spans.iter().map(|span| Need { keys: span.into(), mode: Mode::Share, asks_existence: false });
-    keys.chain(spans).filter(|_| !planted(Mutant::StagePassesIntents)).collect()
+    needs_of_keys(stage).into_iter().chain(spans).filter(|_| !planted(Mutant::StagePassesIntents)).collect()
 }
 
 /// A search for conflicting locks in the state that the log will lead to.
@@ -148,6 +163,9 @@ impl<E: Engine> Evaluator<'_, E> {
     pub(crate) fn obstruction(&self, request: &Request) -> Result<Option<Obstruction>, RangeError> {
         let (needs, own) = match request {
             Request::Stage(stage) => (needs_of_stage(stage), Some(&stage.owner)),
+            Request::LockRows(request) if !planted(Mutant::GrantPassesIntents) => {
+                (request.keys.iter().take(1).map(|(key, mode)| Need::of_lock(key, *mode)).collect(), None)
+            }
             // A committed change has ended the lease.
             Request::KeepAlive(lease) if !planted(Mutant::KeepAliveIgnoresIntents) => {
                 (vec![Need::of_key(&lease.key, Mode::Share)], None)
@@ -170,6 +188,11 @@ impl<E: Engine> Evaluator<'_, E> {
         }
         let wanted = near.into_iter().map(|keys| Wanted { keys, reverse: false }).collect();
         Ok(Some(Obstruction { owner: holder.owner.clone(), wanted }))
+    }
+
+    /// Returns whether a staged lock is in the way of a need.
+    pub(super) fn has_intent_against(&self, need: Need) -> Result<bool, StateError> {
+        Ok(self.search().first_in_the_way(self.overlay.holders().iter(), &[need])?.is_some())
     }
 
     /// Returns those of some keys that no staged lock keeps from being deleted.

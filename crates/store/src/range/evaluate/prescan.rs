@@ -96,7 +96,7 @@ impl Prescan {
             Operation::Delete { .. } => 1,
             Operation::DeleteRange { .. } => FEW + 1,
         });
-        write.conditions.len() + checks.sum::<usize>() > FEW
+        write.conditions.len() - write.held().count() + checks.sum::<usize>() > FEW
             || write.conditions.iter().any(|of| matches!(of.test, Test::Unchanged { end: Some(_), .. }))
     }
 
@@ -105,7 +105,9 @@ impl Prescan {
         let removed = singles.into_iter().filter(|change| change.value.is_none());
         let singles: BTreeSet<Bytes> = removed.map(|change| change.key).collect();
         let mut read = BTreeMap::new();
-        let checks = (0..).zip(conditions).map(|(index, condition)| match &condition.test {
+        let conditions =
+            (0..).zip(conditions).filter(|(_, condition)| !matches!(condition.test, Test::Held(_)));
+        let checks = conditions.map(|(index, condition)| match &condition.test {
             Test::Unchanged { since, end: Some(end) } => {
                 let keys = Bounds { start: condition.key.clone(), end: end.clone() };
                 let changed = Changed::NothingBefore(condition.key.clone());

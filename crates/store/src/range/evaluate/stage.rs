@@ -41,13 +41,18 @@ struct Taken {
 }
 
 impl<E: Engine> Evaluator<'_, E> {
-    fn check_lock_owner(&self, owner: &LockOwner) -> Result<(), RangeError> {
+    pub(super) fn check_knows_locks(&self) -> Result<(), RangeError> {
         // The version of a user range only follows that of the system range after a while.
         let (needed, present) =
             (ClusterVersion::INTENTS, self.system.unwrap_or(self.state).cluster_version());
         if present < needed {
             return Err(RequestError::NeedsUpgrade { needed, present }.into());
         }
+        Ok(())
+    }
+
+    fn check_lock_owner(&self, owner: &LockOwner) -> Result<(), RangeError> {
+        self.check_knows_locks()?;
         if owner.opened == Timestamp::ZERO {
             return Err(invalid("the owner has no version: set the timestamp of the put that opened it"));
         }
@@ -133,6 +138,7 @@ impl<E: Engine> Evaluator<'_, E> {
             let old = holder.map(|holder| intents.get(holder, key)).transpose()?.flatten();
             let replaces = old.as_ref().map(|old| old.intent.value_bytes());
             read += replaces.map_or(0, effort);
+            let held = old.as_ref().map(|old| old.intent.mode());
             if let Some(old) =
                 old.filter(|old| old.attempt >= stage.attempt && !planted(Mutant::StageReplacesAnyAttempt))
             {
@@ -140,6 +146,11 @@ impl<E: Engine> Evaluator<'_, E> {
                 continue;
             }
             let (has_conflict, intent) = self.check_staged(staged, stage.since, &mut read)?;
+            // A transaction that locks its keys one by one does not remember them.
+            let intent = match (intent, held) {
+                (Intent::Lock(mode), Some(held)) => Intent::Lock(mode.max(held)),
+                (intent, _) => intent,
+            };
             taken.has_conflict |= has_conflict;
             if intent.is_change() || !planted(Mutant::LocksNotStaged) {
                 taken.intents.push(NewIntent { key: key.clone(), intent, has_conflict, replaces });

@@ -38,6 +38,7 @@ use crate::command::effects::{Ceiling, Fingerprint};
 use crate::command::intent::{Holder, KeySet};
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
+use crate::command::row_lock::RowLock;
 use crate::command::transaction::{Commit, Lock};
 use crate::range::StateError;
 use crate::types::codec::{Malformed, Reader, Writer};
@@ -433,4 +434,12 @@ pub(crate) fn encode_held_spans(spans: &KeySet) -> Bytes {
 
 pub(crate) fn decode_held_spans(what: Local, value: &Bytes) -> Result<KeySet, StateError> {
     decoded(what, value, |from| from.key_set())
+}
+
+pub(crate) fn encode_row_lock(lock: &RowLock) -> Bytes {
+    encoded(64 + lock.key.len(), |out| out.row_lock(lock))
+}
+
+pub(crate) fn decode_row_lock(what: Local, value: &Bytes) -> Result<RowLock, StateError> {
+    decoded(what, value, |from| from.row_lock())
 }

@@ -95,6 +95,10 @@ impl RangeState {
                 let holder = self.holders.get_mut(id).ok_or(StateError::Local { what, cause })?;
                 holder.spans = codec::decode_held_spans(what, value)?;
             }
+            Local::RowLock(_) => {
+                let lock = codec::decode_row_lock(what, value)?;
+                self.row_locks.insert(lock.grant, lock);
+            }
             Local::EtcdRevisions => self.etcd.load_revisions(value)?,
             Local::EtcdLease(id) => self.etcd.load_lease(id, value)?,
             Local::SessionWrite(..) | Local::Followed | Local::Leases | Local::EtcdSwept => {}

@@ -23,6 +23,7 @@ use crate::command::effects::{Ceiling, Effects, Fingerprint};
 use crate::command::intent::Holders;
 use crate::command::layout::Layout;
 use crate::command::request::WriteOutcome;
+use crate::command::row_lock::{Grant, RowLock};
 use crate::command::transaction::{Commit, Locks};
 use crate::types::{ClusterVersion, Owner};
 
@@ -209,6 +210,7 @@ pub struct RangeState {
     pub(super) locks: Locks,
     pub(super) commits: BTreeMap<Timestamp, Commit>,
     pub(super) holders: Holders,
+    pub(super) row_locks: BTreeMap<Grant, RowLock>,
     pub(super) leases: BTreeMap<Bytes, Lease>,
     pub(super) lease_bytes: usize,
     pub(super) etcd: EtcdState,
@@ -241,6 +243,7 @@ impl RangeState {
             locks: Locks::default(),
             commits: BTreeMap::new(),
             holders: Holders::default(),
+            row_locks: BTreeMap::new(),
             leases: BTreeMap::new(),
             lease_bytes: 0,
             etcd: EtcdState::default(),

@@ -175,7 +175,7 @@ impl Model {
                 Test::Absent => found.is_none(),
                 Test::ValueIs(value) => found.map(|found| &found.value) == Some(value),
                 Test::VersionIs(wanted) => version == *wanted,
-                Test::Unchanged { .. } | Test::BarrierAtMost(_) => {
+                Test::Unchanged { .. } | Test::BarrierAtMost(_) | Test::Held(_) => {
                     unreachable!("the simulator covers transactions")
                 }
             };

@@ -2,6 +2,7 @@
 
 use placement::MoveStep;
 use raft::{Body, Change, Configuration, LogPosition, NodeId, Outgoing};
+use storage::engine::Engine;
 
 use crate::command::control::{Fence, Order};
 use crate::command::effects::MergeStep;
@@ -34,7 +35,7 @@ impl Replica {
     }
 
     /// Takes a step, if it can be taken now. The order is repeated until the directory shows the result.
-    pub(crate) fn obey<L, E>(
+    pub(crate) fn obey<L, E: Engine>(
         &mut self,
         context: &Context<'_, L, E>,
         Order { fence, step, .. }: Order,

@@ -29,7 +29,8 @@ impl Job {
         let Request::Write(write) = request else {
             return matches!(request, Request::TxnStep(_)) && planted(Mutant::StepTakesPrefetched);
         };
-        let needs_present = |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_));
+        let needs_present =
+            |test: &Test| matches!(test, Test::Unchanged { .. } | Test::BarrierAtMost(_) | Test::Held(_));
         let knows_session =
             write.attempt.is_none_or(|attempt| system.sessions().contains_key(&attempt.session));
         !write.conditions.iter().any(|condition| needs_present(&condition.test))

@@ -20,6 +20,7 @@ use crate::range::{Evaluated, Evaluator, FIRST_USER_RANGE, Prescan, Proposal, Ra
 use crate::replica::error::{not_proposed, refusal};
 use crate::replica::oracle::Job;
 use crate::replica::reshape::RESHAPING;
+use crate::replica::txn::Ending;
 use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 use crate::types::Earliest;
 
@@ -106,6 +107,15 @@ impl Replica {
                     refused => refused,
                 }
             }
+            Request::LockRows(ref request) => {
+                let keys = request.keys.iter().map(|(key, _)| key);
+                match self.evaluate(context, |evaluator, _| evaluator.check_locked_keys(keys))? {
+                    Ok(()) => return self.schedule(context, call, out),
+                    refused => refused,
+                }
+            }
+            // These two need no timestamp.
+            Request::RenewLocks(_) | Request::UnlockRows(_) => return self.execute(context, call, None, out),
             ref request => {
                 let Some(write) = request.write() else { return self.schedule(context, call, out) };
                 match self.evaluate(context, |evaluator, _| Ok(evaluator.prescan(write)))? {
@@ -165,6 +175,7 @@ impl Replica {
             return if needs_age { self.pass_age(context) } else { Ok(()) };
         };
         let Some(call) = self.pass_intents(context, call, out)? else { return Ok(()) };
+        let Some(call) = self.pass_row_locks(context, call, out)? else { return Ok(()) };
         if let Some(block) = block.filter(|_| self.coordinates(context, &call.request)) {
             return self.coordinate(context, call, block.timestamp, prescan.as_ref(), out);
         }
@@ -190,6 +201,13 @@ impl Replica {
             Request::TxnStep(message) => self.take_step(context, token, &message, prescan.as_ref(), out)?,
             Request::Stage(stage) => self.stage(context, token, &stage, out)?,
             Request::Resolve { owner, keys } => self.resolve_span(context, token, &owner, keys, out)?,
+            Request::LockRows(_) => self.lock_rows(context, call, out)?,
+            Request::RenewLocks(locks) => self
+                .evaluate(context, |evaluator, _| {
+                    evaluator.check_locked_keys(locks.iter().map(|(key, _)| key))
+                })?
+                .and_then(|()| self.renew_locks(context, token, &locks, out)),
+            Request::UnlockRows(request) => self.unlock_rows(context, token, request, out)?,
             Request::CatchUp => self.confirm(context, Waiting::CatchUp(token)).map_err(Refused::AtOnce),
             Request::Write(write) => self.write(context, token, write, prescan.as_ref(), out)?,
             Request::Settle { attempt, key } => self.settle(context, token, &attempt, &key)?,
@@ -285,14 +303,20 @@ impl Replica {
         prescan: Option<&Prescan>,
         out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
-        let traits = Traits::from(&write);
+        let (traits, ending) = (Traits::from(&write), Ending::from(&write));
         let next_try = self.end_claims(write.priority, &write);
         let evaluated =
             self.evaluate(context, |evaluator, clock| evaluator.prescanned_write(write, prescan, clock))?;
         if evaluated.as_ref().is_ok_and(Evaluated::is_conflict) {
             self.claim_for(context, next_try);
         }
-        Ok(evaluated.and_then(|evaluated| self.conclude(context, token, traits, evaluated, out)))
+        let commits =
+            matches!(&evaluated, Ok(Evaluated::Propose(of)) if matches!(of.effects.body, Body::Written(_)));
+        let concluded = evaluated.and_then(|evaluated| self.conclude(context, token, traits, evaluated, out));
+        if commits && concluded.is_ok() {
+            self.end_with_commit(context, ending)?;
+        }
+        Ok(concluded)
     }
 
     /// Proposes the result of a write, or responds with it once that is safe.
@@ -439,7 +463,9 @@ impl Replica {
         }
         let granted = self.leadership.as_ref().and_then(|leadership| leadership.timestamps.granted());
         assert!(
-            !self.state.kind().uses_oracle() || granted == Some(effects.timestamp),
+            !self.state.kind().uses_oracle()
+                || granted == Some(effects.timestamp)
+                || !effects.body.takes_timestamp(),
             "a user range takes its timestamps from the oracle"
         );
         self.wake(context);

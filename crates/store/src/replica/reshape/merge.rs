@@ -126,6 +126,7 @@ impl Replica {
                     || system.state().layout().splits_at(&self.state.descriptor().start);
                 let has_transactions = !self.state.locks().is_empty() || !self.state.commits().is_empty();
                 overlay.is_empty()
+                    && (!self.has_row_locks() || planted(Mutant::FreezesWithRowLocks))
                     && (!is_pinned || planted(Mutant::PinIgnored))
                     && (!has_transactions || planted(Mutant::FreezesWithLocks))
                     && self.is_in_directory(context)

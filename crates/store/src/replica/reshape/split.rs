@@ -62,6 +62,11 @@ impl Replica {
         child: RangeId,
         out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
+        if !planted(Mutant::SplitLosesRowLocks)
+            && let Err(refused) = self.log_row_locks(context, |_| true)?
+        {
+            return Ok(Err(refused));
+        }
         let members = self.group.raft().status(context.now.time).configuration;
         let proposal = self.evaluate(context, |evaluator, clock| {
             evaluator.split(&key, child, &members, token < Token::FIRST_OWN, clock)

@@ -127,9 +127,13 @@ impl Claims {
     }
 
     /// Returns the transaction just ahead in the queue. By waiting for that one, each waiter is only woken in its turn.
-    pub(super) fn ahead_of(&self, priority: Priority, accesses: &[Access]) -> Option<Priority> {
+    pub(super) fn ahead_of<'a>(
+        &self,
+        priority: Priority,
+        accesses: impl IntoIterator<Item = &'a Access>,
+    ) -> Option<Priority> {
         accesses
-            .iter()
+            .into_iter()
             .flat_map(|access| self.table.colliding(access))
             .filter(|owner| *owner < priority)
             .max()

@@ -190,8 +190,10 @@ impl Replica {
                 coordination.abort(out);
             }
         }
-        if let Err(refused) = concluded {
-            self.refuse(context, call.token, refused, out);
+        match concluded {
+            Ok(()) if commits => self.end_with_commit(context, write.into())?,
+            Ok(()) => {}
+            Err(refused) => self.refuse(context, call.token, refused, out),
         }
         Ok(())
     }

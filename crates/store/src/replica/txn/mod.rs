@@ -11,14 +11,18 @@
 //!   staging      staged commits: stores and resolves intents, and keeps writes from passing them
 //!   hidden       reads that meet intents
 //!   owners       reads the records of their owners, and resolves the intents of those that have ended
+//!   row_locks    grants row locks, and keeps writes from passing them
+//!   logged_locks logs them for the next leader, and ends them
 //! ```
 
 mod claims;
 mod coordinator;
 mod hidden;
+mod logged_locks;
 mod owners;
 mod participant;
 mod resolver;
+mod row_locks;
 mod staging;
 mod stranded;
 mod waiting;
@@ -32,6 +36,7 @@ use storage::engine::Engine;
 use self::claims::Claims;
 use self::coordinator::Coordination;
 pub(super) use self::hidden::Visible;
+pub(super) use self::logged_locks::Ending;
 use self::owners::Owners;
 use self::participant::LockProbe;
 use self::resolver::Resolution;
@@ -105,6 +110,7 @@ impl Replica {
         let is_idle = overlay.locks().is_empty()
             && self.state.commits().is_empty()
             && overlay.holders().is_empty()
+            && overlay.row_locks.is_empty()
             && own.owners.is_empty()
             && own.waiters.is_empty()
             && own.claims.is_empty()
@@ -139,6 +145,7 @@ impl Replica {
         own.tend_undecided(now, out);
         own.tend_commits(&self.state, out);
         own.tend_locks(&self.state, overlay, out);
+        out.transactions.row_locks_expired += self.tend_row_locks(context)?;
         self.tend_owners(context, out)
     }
 

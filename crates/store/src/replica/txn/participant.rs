@@ -116,7 +116,9 @@ impl Replica {
                     RequestError::Busy { what: "too much is locked", delay_millis: SHORT_MILLIS }.into()
                 );
             }
-            self.propose(context, lock, None).map(|()| TxnStep::Vote(vote))
+            self.propose(context, lock, None)?;
+            self.end_with_transaction(message.transaction, part);
+            Ok(TxnStep::Vote(vote))
         }))
     }
 
@@ -137,7 +139,15 @@ impl Replica {
         let entry =
             self.evaluate(context, |evaluator, clock| evaluator.resolve(transaction, committed, clock))?;
         let answer = committed.map(|_| TxnStep::Resolved(self.state.descriptor().end.clone()));
-        Ok(entry.and_then(|entry| self.propose(context, entry, None)).map(|()| answer))
+        let part = self.overlay().and_then(|overlay| overlay.locks().get(transaction));
+        let ending = part
+            .filter(|_| committed.is_some() || planted(Mutant::AbortEndsRowLocks))
+            .map(|part| self.ending_with(part));
+        let resolved = entry.and_then(|entry| self.propose(context, entry, None));
+        if let Some(ending) = ending.filter(|_| resolved.is_ok()) {
+            self.end_with_commit(context, ending)?;
+        }
+        Ok(resolved.map(|()| answer))
     }
 
     /// Returns the locks that may hide changes which the response to a read has to show. Locks in flight do not count:

@@ -1,7 +1,7 @@
 //! Requests that wait for other transactions, by wound-wait: a younger one waits for an older one, and an older one has
 //! a younger one aborted, so nobody waits in a circle. A request that has waited starts over, and gets a new timestamp.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use keys::Timestamp;
@@ -9,7 +9,8 @@ use raft::Time;
 use storage::engine::Engine;
 
 use super::Transactions;
-use crate::command::request::{Call, Request, RequestError};
+use crate::command::request::{Call, Request, RequestError, Write};
+use crate::command::row_lock::Grant;
 use crate::command::transaction::{Access, Keys, Message, Priority, TxnStep, merged};
 use crate::mutant::{Mutant, planted};
 use crate::range::Tick;
@@ -40,6 +41,8 @@ pub(super) enum Obstacle {
     Verdict(u64, Timestamp),
     /// The next entry that resolves intents of the owner with this number.
     Resolution(u64),
+    /// The row locks that are in the way of this place in a queue.
+    Row(Grant),
     /// The next round, by which this node may have learned of a split.
     Round,
 }
@@ -190,7 +193,11 @@ impl Transactions {
 
     pub(super) fn tend_waiters(&mut self, now: Time, out: &mut Outbox) {
         for call in self.waiters.remove(|call| call.until <= Some(now)) {
-            self.give_up(&call, TIMED_OUT, out);
+            match call.request {
+                // Its response names who is in the way.
+                Request::LockRows(_) => out.router.returned.push(call),
+                _ => self.give_up(&call, TIMED_OUT, out),
+            }
         }
         self.waiters.wake(|obstacle| obstacle == Obstacle::Round, out);
         // Most waits are over before a round sees them, and then cost no message.
@@ -199,7 +206,7 @@ impl Transactions {
 }
 
 impl Replica {
-    /// Returns a write, a stage or a claim if no other transaction is in its way. Otherwise it waits.
+    /// Returns a write, a stage, a claim or a request for row locks if no other transaction is in its way. Otherwise it waits.
     pub(in crate::replica) fn take_turn<L, E>(
         &mut self,
         context: &Context<'_, L, E>,
@@ -220,6 +227,14 @@ impl Replica {
             (Request::Stage(stage), _) if !planted(Mutant::StagePassesLocks) => {
                 merged(stage.accesses().filter_map(|access| access.within(&bounds)))
             }
+            (Request::LockRows(request), _) if !planted(Mutant::GrantPassesPrepared) => {
+                let first = request.keys.first().map(|(key, mode)| mode.access(key));
+                let prepared =
+                    first.and_then(|access| Some(overlay.locks().colliding(&access).next()?.transaction));
+                let Some(prepared) = prepared else { return Some(call) };
+                own.wait(context, Obstacle::Lock(prepared), call, out);
+                return None;
+            }
             _ => return Some(call),
         };
         let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
@@ -232,12 +247,14 @@ impl Replica {
         let wanted = is_step.then(|| own.wanted.ahead_of(priority, &accesses)).flatten();
         // A stage takes real locks, so it needs no turn.
         let heeds_claims = !has_lock && !matches!(call.request, Request::Stage(_));
-        let mut obstacle = own
-            .claims
-            .ahead_of(priority, &accesses)
-            .max(wanted)
-            .filter(|_| heeds_claims)
-            .map(Obstacle::Claim);
+        // Whoever has claimed a key that the write has locked would only wait for the write in turn.
+        let locked =
+            BTreeSet::from_iter(call.request.write().into_iter().flat_map(Write::held).map(|(key, _)| key));
+        let unlocked = accesses
+            .iter()
+            .filter(|access| access.keys.end.is_some() || !locked.contains(&access.keys.start));
+        let mut obstacle =
+            own.claims.ahead_of(priority, unlocked).max(wanted).filter(|_| heeds_claims).map(Obstacle::Claim);
         if obstacle.is_none() && !planted(Mutant::WriteIgnoresLocks) {
             let locks = accesses.iter().flat_map(|access| overlay.locks().colliding(access));
             for lock in locks.filter(|lock| Some(lock.transaction) != transaction) {
@@ -336,6 +353,7 @@ impl Replica {
             Obstacle::Outcome(transaction) => self.state.locks().get(transaction).is_none(),
             Obstacle::Claim(owner) => !own.claims.has(owner) && !own.wanted.has(owner),
             Obstacle::Attempt(transaction) => !own.undecided.contains_key(&transaction),
+            Obstacle::Row(place) => !overlay.row_locks.is_queued(place),
             Obstacle::Verdict(..) | Obstacle::Resolution(_) | Obstacle::Round => false,
         };
         own.waiters.wake(is_gone, out);

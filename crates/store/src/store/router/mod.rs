@@ -223,11 +223,11 @@ fn may_be_delayed(request: &Request) -> bool {
     }
 }
 
-/// Returns whether a request counts against the budget of the node. Overload must not end leases, and long polls would
-/// use it up while they wait. Each range has its own limits for both.
+/// Returns whether a request counts against the budget of the node. Overload must neither end leases and locks nor
+/// prolong them, and long polls would use it up while they wait. Each range has its own limits for these.
 fn needs_admission(request: &Request) -> bool {
     match request {
-        Request::KeepAlive(_) => false,
+        Request::KeepAlive(_) | Request::RenewLocks(_) | Request::UnlockRows(_) => false,
         Request::Read(Read { query: Query::Changes(changes), consistency: Consistency::Latest }) => {
             changes.wait.is_zero()
         }
