@@ -13,6 +13,7 @@ mod link;
 mod metrics;
 mod reader;
 mod registry;
+mod row_locks;
 mod scratch;
 mod server;
 mod socket;

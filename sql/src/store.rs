@@ -1,5 +1,6 @@
 //! The store of the gateway: a cluster, through the client library.
 
+use std::ops::Range;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -11,13 +12,15 @@ use futures_util::{FutureExt, StreamExt, TryFutureExt};
 use kvcluster::{Client, Consistency, Scan, Test, Watch, WriteResponse};
 use sql_catalog::keys;
 use sql_txn::{
-    ChangesPage, Check, Condition, Event, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority,
-    Read, Span, Stage, Staged, Store, Swap, Write, conflict, too_large,
+    ChangesPage, Check, Condition, Event, Intent, Limits, LockRequest, Locked, Locks, Moment, Obstacle,
+    Outcome, Owner, Page, Priority, Read, Renewal, Span, Stage, Staged, Store, Swap, Write, conflict,
+    too_large,
 };
 use sql_types::{Error, Result, error};
 use tokio::runtime::Handle;
 
 use crate::catalog_guard::{CatalogGuard, Version};
+use crate::row_locks::{from_mode, from_renewal, from_response, to_held, to_request};
 use crate::throttle::{Extent, Throttle};
 
 /// By default, most claims have expired after this time, so there is little point in releasing them later.
@@ -205,7 +208,12 @@ impl Store for ClusterStore {
                     self.learn_limit(limit, change_count)
                 }
                 Err(kvcluster::Error::Conflict { .. }) => Ok(Outcome::Rejected),
-                Err(kvcluster::Error::LockedBy { owner }) => Ok(Outcome::Locked(from_owner(owner))),
+                Err(kvcluster::Error::LockedBy { owner }) => {
+                    Ok(Outcome::Locked(Obstacle::Owner(from_owner(owner))))
+                }
+                Err(kvcluster::Error::RowLocked { key, mode }) => {
+                    Ok(Outcome::Locked(Obstacle::Row(key, from_mode(mode))))
+                }
                 Err(kvcluster::Error::CommitUnknown { write, .. }) => {
                     Ok(Outcome::Unknown(Some(write.to_string())))
                 }
@@ -249,7 +257,7 @@ impl Store for ClusterStore {
 
     fn stage(
         &self,
-        Stage { owner, attempt, since, frees_space, locks }: Stage,
+        Stage { owner, session, attempt, since, frees_space, locks }: Stage,
     ) -> BoxFuture<'_, Result<Staged>> {
         let key_count = if let Locks::Keys(keys) = &locks { keys.len() } else { 0 };
         let locks = match locks {
@@ -258,14 +266,26 @@ impl Store for ClusterStore {
                 kvcluster::Locks::Spans(spans.into_iter().map(|span| (span.start, span.end)).collect())
             }
         };
-        let stage = kvcluster::Stage { owner: to_owner(owner), attempt, since, frees_space, locks };
+        let stage = kvcluster::Stage {
+            owner: to_owner(owner),
+            session: Some(session),
+            attempt,
+            since,
+            frees_space,
+            locks,
+        };
         Box::pin(async move {
             self.catalog_guard.check()?;
             match self.client.stage(stage).await {
                 Ok(kvcluster::Staged { timestamp, has_conflict, .. }) => {
                     Ok(Staged::Done { timestamp, has_conflict })
                 }
-                Err(kvcluster::Error::LockedBy { owner }) => Ok(Staged::Locked(from_owner(owner))),
+                Err(kvcluster::Error::LockedBy { owner }) => {
+                    Ok(Staged::Locked(Obstacle::Owner(from_owner(owner))))
+                }
+                Err(kvcluster::Error::RowLocked { key, mode }) => {
+                    Ok(Staged::Locked(Obstacle::Row(key, from_mode(mode))))
+                }
                 Err(kvcluster::Error::TooLarge { size, limit, .. }) if size == key_count as u64 => {
                     self.learn_limit(limit, key_count).and(Err(conflict()))
                 }
@@ -283,6 +303,40 @@ impl Store for ClusterStore {
             let resume = self.client.resolve(&to_owner(owner), span.start, span.end.clone()).await;
             Ok(resume.map_err(sql_error)?.map(|start| Span { start, end: span.end }))
         })
+    }
+
+    fn lock(&self, request: LockRequest) -> BoxFuture<'_, Result<Result<Locked, Owner>>> {
+        Box::pin(async move {
+            let response = self.client.lock_rows(to_request(request)).await;
+            self.catalog_guard.check()?;
+            match response {
+                Ok(response) => Ok(Ok(from_response(response))),
+                Err(kvcluster::Error::LockedBy { owner }) => Ok(Err(from_owner(owner))),
+                Err(error) => Err(sql_error(error)),
+            }
+        })
+    }
+
+    fn renew(&self, locks: Vec<(Bytes, u64)>) -> BoxFuture<'_, Result<Vec<Renewal>>> {
+        let locks = locks.into_iter().map(|(key, grant)| kvcluster::GrantedLock { key, grant }).collect();
+        Box::pin(async move {
+            let request = kvcluster::RenewLocksRequest { locks, ..Default::default() };
+            Ok(self
+                .client
+                .renew_locks(request)
+                .await
+                .map_err(sql_error)?
+                .renewals()
+                .map(from_renewal)
+                .collect())
+        })
+    }
+
+    fn unlock(&self, session: u64, numbers: Range<u64>, key: Bytes) -> BoxFuture<'_, Result<Option<Bytes>>> {
+        let (first_number, end_number) = (numbers.start, numbers.end);
+        let request =
+            kvcluster::UnlockRowsRequest { session, first_number, end_number, key, ..Default::default() };
+        Box::pin(async move { Ok(self.client.unlock_rows(request).await.map_err(sql_error)?.resume) })
     }
 
     fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>> {
@@ -333,6 +387,7 @@ fn to_write(Write { conditions, changes, frees_space, lease, .. }: Write) -> kvc
         Condition::Is(key, value) => write.when(key, value.map_or(Test::Absent, Test::ValueIs)),
         Condition::Written(key, written) => write.when(key, Test::VersionIs(written.unwrap_or(0))),
         Condition::BarrierAtMost(barrier) => write.when_barrier_at_most(barrier),
+        Condition::Held(key, held) => write.when_held(key, to_held(held)),
     });
     let write = changes.into_iter().fold(write, |write, (key, value)| match (value, lease) {
         (Some(value), None) => write.put(key, value),
@@ -352,6 +407,8 @@ fn to_staged_key((key, check, intent): (Bytes, Check, Intent)) -> kvcluster::Sta
     let intent = match intent {
         Intent::KeyShare => kvcluster::Intent::KeyShare,
         Intent::Share => kvcluster::Intent::Share,
+        Intent::NoKeyUpdate => kvcluster::Intent::NoKeyUpdate,
+        Intent::Update => kvcluster::Intent::Update,
         Intent::Put(value) => kvcluster::Intent::Put(value),
         Intent::Delete => kvcluster::Intent::Delete,
     };
@@ -386,7 +443,7 @@ fn outcome(response: &WriteResponse) -> Outcome {
 /// connection.
 fn sql_error(error: kvcluster::Error) -> Error {
     match error {
-        kvcluster::Error::Conflict { .. } | kvcluster::Error::LockedBy { .. } => conflict(),
+        kvcluster::Error::Conflict { .. } | kvcluster::Error::LockedBy { .. } | kvcluster::Error::RowLocked { .. } => conflict(),
         kvcluster::Error::TooOld { .. } => {
             conflict().with_detail("The transaction is older than the versions that the cluster keeps.")
         }

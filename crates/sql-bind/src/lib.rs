@@ -89,7 +89,7 @@ pub fn constant(node: &Node, column: &str, ty: Type, environment: &dyn Environme
 /// Returns how to maintain a materialized view in some storage, or why that cannot be done.
 pub fn view_rules(view: &Arc<View>, storage: Oid, environment: &dyn Environment) -> Result<ViewRules> {
     let mut binder = Binder::new(environment, None);
-    let mut query = binder.view_query(view, false)?;
+    let mut query = binder.view_query(view, None)?;
     binder.split_view(view, &mut query, storage)
 }
 

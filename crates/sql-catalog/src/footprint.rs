@@ -94,6 +94,18 @@ impl Catalog {
         self
     }
 
+    /// Returns the same catalog without a footprint.
+    #[must_use]
+    pub fn untracked(&self) -> Self {
+        Self { footprint: None, ..self.clone() }
+    }
+
+    /// Returns the same catalog, which shares the footprint of another one from now on.
+    #[must_use]
+    pub fn with_footprint_of(&self, other: &Self) -> Self {
+        Self { footprint: other.footprint.clone(), ..self.clone() }
+    }
+
     pub(crate) fn note(&self, term: Term) {
         self.footprint.iter().for_each(|footprint| footprint.note(term));
     }

@@ -26,12 +26,16 @@
 //! | `r` | | the counter of row ids |
 //! | `s` | the storage id of a sequence (4 bytes) | its state |
 //! | `t` | the id of a table and the storage id of an index or a view (4 bytes each), then key columns | see [`entry`] and [`chunks`] |
+//! | `t` | the id of a table and four zero bytes | nothing: see [`moved`] |
 //! | `v` | | the version of the catalog |
+//! | `w` | the id of a session (8 bytes) | the sessions that it waits for, as a lease |
+//! | `x` | the id of a table (4 bytes) and a mode (1 byte) | never any: the key is only locked, for the table |
+//! | `y` | the id of a database (4 bytes), the number of arguments (1 byte) and their bits (8 bytes) | likewise, for an advisory lock |
 
 use bytes::Bytes;
 use sql_types::{Error, Names, Oid, Result, Type, Value, key, row};
 
-use crate::{ColumnId, DEFAULT_DATABASE, Index, Table};
+use crate::{ColumnId, DEFAULT_DATABASE, Index, Table, TableMode};
 
 /// All keys begin with this. It is not UTF-8, so no key that people type collides with it.
 pub const PREFIX: &[u8] = b"\xffsql/";
@@ -80,6 +84,9 @@ pub const STATEMENTS: &[u8] = b"\xffsql/q";
 pub const SEQUENCES: &[u8] = b"\xffsql/s";
 /// What the keys of all rows, index entries and slots begin with.
 pub const TABLES: &[u8] = b"\xffsql/t";
+const WAITS: &[u8] = b"\xffsql/w";
+const TABLE_LOCKS: &[u8] = b"\xffsql/x";
+const ADVISORY_LOCKS: &[u8] = b"\xffsql/y";
 
 /// The bit in the id of a storage of chunks. The counter of ids never reaches it.
 const CHUNKS: Oid = 1 << 31;
@@ -160,6 +167,45 @@ pub fn sequence(storage: Oid) -> Bytes {
 #[must_use]
 pub fn setval(storage: Oid) -> Bytes {
     [SEQUENCES, &storage.to_be_bytes(), b"v"].concat().into()
+}
+
+/// Returns the key under which a session publishes who it waits for.
+#[must_use]
+pub fn wait(session: u64) -> Bytes {
+    [WAITS, &session.to_be_bytes()].concat().into()
+}
+
+/// Returns the key that is locked for a mode of a table.
+#[must_use]
+pub fn table_lock(table: Oid, mode: TableMode) -> Bytes {
+    [TABLE_LOCKS, &table.to_be_bytes(), &[mode as u8]].concat().into()
+}
+
+/// Undoes [`table_lock`].
+#[must_use]
+pub fn split_table_lock(key: &[u8]) -> Option<(Oid, TableMode)> {
+    let (table, mode) = key.strip_prefix(TABLE_LOCKS)?.split_first_chunk()?;
+    Some((Oid::from_be_bytes(*table), *TableMode::ALL.get(usize::from(*mode.first()?))?))
+}
+
+/// Returns the key of the advisory lock that one `bigint` names in a database, or two integers.
+#[must_use]
+pub fn advisory_lock(database: Oid, arguments: u8, bits: u64) -> Bytes {
+    [ADVISORY_LOCKS, &database.to_be_bytes(), &[arguments], &bits.to_be_bytes()].concat().into()
+}
+
+/// Undoes [`advisory_lock`].
+#[must_use]
+pub fn split_advisory_lock(key: &[u8]) -> Option<(Oid, u8, u64)> {
+    let (database, rest) = key.strip_prefix(ADVISORY_LOCKS)?.split_first_chunk()?;
+    let (arguments, bits) = rest.split_first()?;
+    Some((Oid::from_be_bytes(*database), *arguments, u64::from_be_bytes(*bits.first_chunk()?)))
+}
+
+/// Returns the key that a transaction sets if it gives a row of a table another primary key.
+#[must_use]
+pub fn moved(table: Oid) -> Bytes {
+    storage_prefix(table, 0).into()
 }
 
 /// Returns what the keys of all indexes of a table begin with.

@@ -50,6 +50,8 @@ pub(crate) struct Shared {
     pub changed: u64,
     /// If present, the input of a write runs once for each of these rows, which are its parameters.
     source: Option<Box<dyn RowSource>>,
+    /// The snapshot with which it has begun to read. A transaction that waits for a lock may move on to a later one.
+    first_snapshot: Option<u64>,
     steps: usize,
 }
 
@@ -176,6 +178,12 @@ impl Context<'_> {
     /// Returns the point from which scans read.
     pub fn scan_mark(&self) -> Mark {
         if planted(Mutant::StatementSeesItsOwnWrites) { Mark::LATEST } else { self.mark }
+    }
+
+    /// Returns a timestamp that is no later than any at which it has read, or 0 if it has read nothing yet.
+    pub fn first_snapshot(&mut self) -> u64 {
+        self.shared.first_snapshot = self.shared.first_snapshot.or(self.transaction.chosen_snapshot());
+        self.shared.first_snapshot.unwrap_or_default()
     }
 
     pub fn count_step(&mut self) {

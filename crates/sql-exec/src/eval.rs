@@ -8,8 +8,8 @@ use sql_functions::Body;
 use sql_ir::{Expr, Junction, Plan};
 use sql_types::{Result, Value};
 
-use crate::Runtime;
 use crate::context::{Context, Frame, Row};
+use crate::{Runtime, advisory};
 
 /// Evaluates an expression without subqueries and parameters, in which `Var(n)` is the value at position `n` of `row`.
 pub async fn evaluate(expr: &Expr, row: &[Value], runtime: &mut Runtime<'_>) -> Result<Value> {
@@ -131,6 +131,12 @@ impl Context<'_> {
                     && !operands.iter().any(Value::is_null)
                 {
                     return body(call.context(self.environment), &operands).await;
+                }
+                if let Expr::Call(call) = expr
+                    && let Body::Advisory(function) = call.function.body
+                    && !operands.iter().any(Value::is_null)
+                {
+                    return advisory::call(function, &operands, self).await;
                 }
                 if let (Expr::Call(call), [Value::Float(seconds)]) = (expr, &operands[..])
                     && let Body::Sleep = call.function.body

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use self_cell::self_cell;
 use sql_ir::Plan;
+use sql_txn::Statement;
 use sql_types::{Result, Value};
 
 use crate::context::{Context, Frame};
@@ -28,6 +29,7 @@ impl Tree {
 /// One run of a plan. It borrows nothing between calls, so a portal or a cursor can keep it.
 pub struct Execution {
     plan: Arc<Plan>,
+    statement: Statement,
     frame: Frame,
     stage: Stage,
     row: Vec<Value>,
@@ -43,7 +45,7 @@ impl Execution {
     /// Prepares a run, which sees what the transaction has written until now.
     pub fn new(plan: Arc<Plan>, parameters: Vec<Value>, runtime: &mut Runtime<'_>) -> Self {
         let frame = Frame::new(&plan, parameters, runtime.transaction.mark());
-        Self { plan, frame, stage: Stage::New, row: Vec::new() }
+        Self { plan, statement: runtime.transaction.statement(), frame, stage: Stage::New, row: Vec::new() }
     }
 
     /// Makes an `INSERT` of one row of parameters insert all these rows instead, as one statement.
@@ -56,11 +58,19 @@ impl Execution {
     /// Long work yields to other tasks now and then. To cancel it, drop the future. After that or after an error, the
     /// execution must be dropped too.
     pub async fn next(&mut self, runtime: &mut Runtime<'_>) -> Result<Option<&[Value]>> {
+        runtime.transaction.enter(&self.statement);
+        let has_row = self.advance(runtime).await;
+        runtime.transaction.leave();
+        Ok(has_row?.then_some(&self.row))
+    }
+
+    async fn advance(&mut self, runtime: &mut Runtime<'_>) -> Result<bool> {
         let is_first = matches!(self.stage, Stage::New);
         if is_first {
+            runtime.transaction.use_tables(&self.plan.tables).await?;
             self.stage = Stage::Running(Tree::try_new(self.plan.clone(), |plan| build(plan, &plan.root))?);
         }
-        let Stage::Running(tree) = &mut self.stage else { return Ok(None) };
+        let Stage::Running(tree) = &mut self.stage else { return Ok(false) };
         let plan = &*self.plan;
         let mut cx = self.frame.context(plan, runtime);
         let has_row = cx.next(tree.root()).await?;
@@ -72,15 +82,29 @@ impl Execution {
         }
         if is_first && plan.modifies {
             Box::pin(finish_writes(&mut cx)).await?;
+            cx.transaction.end_write();
         }
         if has_row {
-            return Ok(Some(&self.row));
+            cx.first_snapshot();
+            return Ok(true);
         }
         // A portal may stay open for long, and should not hold memory meanwhile.
         cx.shared.caches.clear();
         cx.shared.members.clear();
         self.stage = Stage::Done;
-        Ok(None)
+        Ok(false)
+    }
+
+    /// Returns whether it is yet to run, and to choose a snapshot of its own.
+    #[must_use]
+    pub fn lacks_snapshot(&self) -> bool {
+        matches!(self.stage, Stage::New) && self.statement.lacks_snapshot()
+    }
+
+    /// Returns whether it changes or locks rows.
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        self.plan.writes()
     }
 
     /// Returns the number of rows that an `INSERT`, `UPDATE` or `DELETE` has changed.

@@ -1,5 +1,6 @@
 //! Runs the plans of queries and writes.
 
+mod advisory;
 mod context;
 mod eval;
 mod execution;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sql_catalog::{Catalog, SearchPath};
 use sql_types::datetime::Timestamp;
-use sql_types::{Context, Error, Oid, Reservation, Result, Type, Value};
+use sql_types::{Context, Error, Notice, Oid, Reservation, Result, Type, Value};
 
 /// A smaller value is not counted, in bytes. The expression that computes it has reserved about as much.
 pub const LARGE_BYTES: usize = 4 << 10;
@@ -61,6 +61,15 @@ pub trait Environment: Send + Sync {
 
     /// Returns the sessions that [`Topic::Sessions`] has found, each with whether the role may see what it does.
     fn sessions(&self) -> Vec<(Activity, bool)>;
+
+    /// Returns the locks that [`Topic::Locks`] has found.
+    fn locks(&self) -> Vec<SessionLock>;
+
+    /// Returns the process ids of the sessions that a session of any gateway waits for.
+    fn blockers(&self, process_id: i32) -> Waiting<'_, Vec<i32>>;
+
+    /// Sends the client a notice before the next result of the statement.
+    fn warn(&self, notice: Notice);
 
     /// Returns the process ids of the sessions in a database. It waits for every gateway that may be alive.
     fn sessions_in(&self, database: Oid) -> Waiting<'_, Vec<i32>>;
@@ -177,6 +186,27 @@ pub struct PreparedStatement {
 pub enum Topic {
     /// What their sessions are doing.
     Sessions,
+    /// The locks that their sessions have or wait for.
+    Locks,
+}
+
+/// A row of `pg_locks`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct SessionLock {
+    /// The process id of its session.
+    pub process_id: i32,
+    /// What is locked, as the column `locktype` spells it.
+    pub kind: String,
+    /// The id of the database.
+    pub database: Oid,
+    /// The id of the table, if it concerns one.
+    pub table: Option<Oid>,
+    /// The number of the arguments that name an advisory lock, and their bits.
+    pub key: Option<(u8, u64)>,
+    /// Its mode, as the column `mode` spells it.
+    pub mode: String,
+    /// Whether the session has it. Otherwise the session waits for it.
+    pub is_granted: bool,
 }
 
 /// What a session is doing. Gateways of different versions exchange it, so a new field needs a default.
@@ -204,6 +234,8 @@ pub struct Activity {
     pub state: SessionState,
     /// The start of the text of its last query.
     pub query: String,
+    /// The kind of the lock that it waits for.
+    pub awaited: Option<String>,
 }
 
 /// Whether a session runs a statement, and otherwise how its transaction stands.

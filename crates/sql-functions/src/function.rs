@@ -82,14 +82,31 @@ pub enum Body {
     Sleep,
     /// `pg_export_snapshot`, likewise.
     ExportSnapshot,
+    /// The functions on advisory locks, likewise.
+    Advisory(AdvisoryCall),
 }
 
 impl Body {
     /// Returns whether a call may have to wait.
     #[must_use]
     pub fn waits(self) -> bool {
-        matches!(self, Self::Asking(_) | Self::Sequence(_) | Self::Sleep | Self::ExportSnapshot)
+        matches!(
+            self,
+            Self::Asking(_) | Self::Sequence(_) | Self::Sleep | Self::ExportSnapshot | Self::Advisory(_)
+        )
     }
+}
+
+/// The functions on advisory locks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[expect(missing_docs, reason = "the comments of the variants explain their fields")]
+pub enum AdvisoryCall {
+    /// Takes a lock. It either `waits` or returns whether it has succeeded. The lock of a session `outlasts` the transaction.
+    Lock { is_shared: bool, waits: bool, outlasts: bool },
+    /// Releases a lock of the session once.
+    Unlock { is_shared: bool },
+    /// Releases all locks of the session.
+    UnlockAll,
 }
 
 /// The functions on sequences.

@@ -8,8 +8,8 @@ mod library;
 pub mod resolve;
 
 pub use environment::{
-    Activity, Environment, LARGE_BYTES, Pause, PreparedStatement, SessionState, Setting, Signal, Topic,
-    Waiting,
+    Activity, Environment, LARGE_BYTES, Pause, PreparedStatement, SessionLock, SessionState, Setting, Signal,
+    Topic, Waiting,
 };
-pub use function::{Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
+pub use function::{AdvisoryCall, Body, Call, Function, Rows, SequenceCall, Slot, Volatility};
 pub use library::FUNCTIONS;

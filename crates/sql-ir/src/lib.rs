@@ -9,6 +9,7 @@
 
 mod eval;
 mod expr;
+mod lock;
 mod operator;
 mod plan;
 mod relation;
@@ -18,6 +19,7 @@ mod walk;
 
 pub use eval::{Evaluator, Junction};
 pub use expr::{Application, Comparison, Expr, Subquery, SubqueryId, Var};
+pub use lock::{Lock, LockedTable, Locking, Recheck};
 pub use operator::{Constraint, FullJoin, Group, Lookup, Materialize, Operator, Scan, SystemKey};
 pub use plan::{Plan, Subplan};
 pub use relation::{Aggregate, CteId, JoinKind, Ranking, Relation, SetOperator, SortKey};

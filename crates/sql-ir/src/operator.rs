@@ -7,7 +7,7 @@ use std::sync::Arc;
 use sql_catalog::{ColumnId, Index, Table};
 use sql_system::SystemTable;
 
-use crate::{Aggregate, Comparison, CteId, Expr, Ranking, SortKey, SubqueryId, Var, Write};
+use crate::{Aggregate, Comparison, CteId, Expr, Lock, Ranking, SortKey, SubqueryId, Var, Write};
 
 /// A step of a plan.
 #[derive(Clone, Debug)]
@@ -56,8 +56,8 @@ pub enum Operator {
     /// The rows of the first input, and those of the second for each row of the result, which is then in `previous`. Both
     /// set the `columns`. Without `all`, duplicates are dropped.
     Recursion { all: bool, inputs: Box<[Operator; 2]>, columns: Vec<Var>, previous: Vec<Var> },
-    /// Claims the rows whose keys are in the variables `keys`.
-    Claim { input: Box<Operator>, keys: Vec<Var>, columns: Vec<Var> },
+    /// Locks rows.
+    Lock(Box<Lock>),
     /// Changes a table. `counts` says that the client is told the number of its rows, and `returns` that they are used.
     Write { write: Box<Write<Operator>>, counts: bool, returns: bool },
 }
@@ -83,6 +83,8 @@ pub struct Scan {
     pub vars: Vec<Var>,
     /// Gets the key of the row, as a `bytea`.
     pub key: Option<Var>,
+    /// Whether it finds the candidates of `SKIP LOCKED`, of which only those that are returned count as read.
+    pub is_skimming: bool,
 }
 
 impl Scan {
@@ -219,8 +221,8 @@ impl Operator {
             | Self::Window { input, .. }
             | Self::Distinct { input, .. }
             | Self::Sort { input, .. }
-            | Self::Limit { input, .. }
-            | Self::Claim { input, .. } => vec![input],
+            | Self::Limit { input, .. } => vec![input],
+            Self::Lock(lock) => vec![&lock.input],
             Self::Materialize(materialize) => vec![&materialize.input],
             Self::Join { left, right, .. } => vec![left, right],
             Self::Lookup(lookup) => vec![&lookup.left],

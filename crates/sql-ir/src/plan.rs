@@ -1,7 +1,7 @@
 //! A statement that is ready to run.
 
-use sql_catalog::Requirement;
-use sql_types::Type;
+use sql_catalog::{Requirement, TableMode};
+use sql_types::{Oid, Type};
 
 use crate::{Operator, Output, RowRules};
 
@@ -32,8 +32,10 @@ pub struct Plan {
     pub modifies: bool,
     /// Whether any of its expressions [waits](crate::Expr::waits).
     pub waits: bool,
-    /// Whether it claims rows, for `FOR UPDATE`.
-    pub claims: bool,
+    /// Whether it has `FOR UPDATE` or one of its kin.
+    pub locks: bool,
+    /// The tables that it uses, each with the mode in which it locks the table below SERIALIZABLE.
+    pub tables: Vec<(Oid, TableMode)>,
     /// Roughly how much memory it takes, in bytes.
     pub size: usize,
 }
@@ -66,14 +68,15 @@ impl Plan {
             caches: 0,
             modifies: false,
             waits: true,
-            claims: false,
+            locks: false,
+            tables: Vec::new(),
             size: 0,
         }
     }
 
-    /// Returns whether it changes a table, or claims rows.
+    /// Returns whether it changes a table, or locks rows.
     #[must_use]
     pub fn writes(&self) -> bool {
-        self.modifies || self.claims
+        self.modifies || self.locks
     }
 }

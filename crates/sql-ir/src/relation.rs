@@ -6,7 +6,7 @@ use sql_catalog::{ColumnId, Table};
 use sql_system::SystemTable;
 use sql_types::key::Direction;
 
-use crate::{Application, Expr, Var, Write};
+use crate::{Application, Expr, Locking, Var, Write};
 
 /// A position in [`crate::Statement::ctes`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -16,8 +16,8 @@ pub struct CteId(pub usize);
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "the comments of the variants explain their fields")]
 pub enum Relation {
-    /// The rows of a table. `for_update` claims those that the query around it keeps.
-    Table { table: Arc<Table>, columns: Vec<(ColumnId, Var)>, for_update: bool },
+    /// The rows of a table. `locking` concerns those that the query around it keeps.
+    Table { table: Arc<Table>, columns: Vec<(ColumnId, Var)>, locking: Option<Locking> },
     /// The rows of a computed table, with a variable for each of its columns.
     System { table: &'static SystemTable, columns: Vec<Var> },
     /// Rows of expressions. A `SELECT` without `FROM` has one row without columns.

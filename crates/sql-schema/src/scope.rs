@@ -67,6 +67,18 @@ impl Environment for Scope<'_> {
         self.session.gather(topic)
     }
 
+    fn locks(&self) -> Vec<sql_functions::SessionLock> {
+        self.session.locks()
+    }
+
+    fn blockers(&self, process_id: i32) -> Waiting<'_, Vec<i32>> {
+        self.session.blockers(process_id)
+    }
+
+    fn warn(&self, notice: sql_types::Notice) {
+        self.session.warn(notice);
+    }
+
     fn sessions(&self) -> Vec<(Activity, bool)> {
         self.session.sessions()
     }

@@ -23,6 +23,7 @@ pub(crate) fn new(login: &Login, application: &str, now: Timestamp) -> Activity 
         state_change: now,
         state: SessionState::Idle,
         query: String::new(),
+        awaited: None,
     }
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sql_catalog::{DEFAULT_DATABASE, JobStatement, Progress, keys};
 use sql_functions::Environment;
 use sql_schema::Job;
-use sql_txn::{Mark, Records};
+use sql_txn::{Mark, Records, Rules};
 use sql_types::datetime::Timestamp;
 use sql_types::text::quote_identifier;
 use sql_types::{Error, Result, SqlState, error};
@@ -55,7 +55,7 @@ impl Session {
             }
             Err(error) => {
                 let (temporaries, budget) = (&self.temporaries, &self.identity.budget);
-                job.fail(error, &|| temporaries.begin(budget, None)).await
+                job.fail(error, &|| temporaries.begin(budget, None).with_rules(beside_writers())).await
             }
         }
     }
@@ -98,7 +98,8 @@ impl Gateway {
             }
         }
         for job in ended {
-            sql_schema::drop_builds(job, &|| self.database.begin(&self.budget)).await?;
+            sql_schema::drop_builds(job, &|| self.database.begin(&self.budget).with_rules(beside_writers()))
+                .await?;
         }
         Ok(())
     }
@@ -124,7 +125,10 @@ impl Gateway {
             Ok(Some(_)) => Ok(()),
             // The job stays, and is taken over again.
             Err(error) if is_outage(&error) => Err(error),
-            Err(error) => job.fail(error, &|| self.database.begin(&self.budget)).await.map(drop),
+            Err(error) => job
+                .fail(error, &|| self.database.begin(&self.budget).with_rules(beside_writers()))
+                .await
+                .map(drop),
         };
         report(&statement.text, outcome);
         Ok(())
@@ -150,6 +154,11 @@ impl Gateway {
         session.show_active(text);
         Ok(session)
     }
+}
+
+/// Returns the rules for dropping a build, which has to wait for the transactions that maintain it.
+fn beside_writers() -> Rules {
+    Rules { has_weak_neighbours: true, ..Rules::default() }
 }
 
 /// Returns whether an error is due to this gateway or to the cluster, and may pass. A full disk does not pass while a

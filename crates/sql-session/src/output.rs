@@ -5,14 +5,15 @@
 
 use std::fmt::Display;
 use std::future::poll_fn;
+use std::sync::Mutex;
 
 use bytes::Bytes;
 use sql_spill::{Queue, Workspace};
-use sql_types::{Budget, Context, Reservation, Result, Value, bail};
+use sql_types::{Budget, Context, Notice, Reservation, Result, Value, bail};
 use sql_wire::{Column, Formats, Response, RowEncoder};
 
-use crate::Client;
 use crate::mutant::{Mutant, planted};
+use crate::{Client, lock};
 
 /// How many bytes are collected before they are sent unasked. A buffer of this size counts as part of its connection.
 const BUFFER_BYTES: usize = 32 << 10;
@@ -100,6 +101,13 @@ impl Output {
         let start = self.buffer.len();
         response.encode(&mut self.buffer);
         self.count(start, matches!(response, Response::CopyData(_)));
+    }
+
+    /// Adds the notices of a running statement.
+    pub fn push_notices(&mut self, notices: &Mutex<Vec<Notice>>) {
+        lock(notices)
+            .drain(..)
+            .for_each(|notice| self.push(Response::Notice { notice: &notice, position: None }));
     }
 
     /// Adds the message that ends a statement.
@@ -249,6 +257,11 @@ impl Output {
 
     pub fn replay(&self) -> Replay {
         self.replay
+    }
+
+    /// Returns whether the client may have seen a response of the transaction.
+    pub fn has_sent_any(&self) -> bool {
+        self.sent > 0
     }
 
     /// Returns whether a replay has yet to repeat a row that the client may have seen.

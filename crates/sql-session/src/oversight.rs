@@ -1,12 +1,46 @@
 //! What a statement may see of other sessions, and do to them.
 
-use sql_functions::{Activity, Signal};
-use sql_txn::Patience;
+use sql_catalog::TableMode;
+use sql_functions::{Activity, SessionLock, Signal};
+use sql_txn::{Listed, Patience};
 use sql_types::{Oid, Result, bail};
 
 use crate::lock;
 use crate::peers::Question;
-use crate::scope::Scope;
+use crate::scope::{Identity, Scope};
+
+impl Identity {
+    /// Returns the rows of `pg_locks` for this session.
+    pub(crate) fn locks(&self) -> impl Iterator<Item = SessionLock> + use<> {
+        let (process_id, home) = (self.login.process_id, self.login.database);
+        self.locker.list().into_iter().map(move |(listed, is_granted)| {
+            let (kind, database, table, key, mode) = match listed {
+                Listed::Table(table, mode) => ("relation", home, Some(table), None, mode),
+                Listed::Row(table) => ("tuple", home, Some(table), None, TableMode::Exclusive),
+                Listed::Transaction => ("transactionid", home, None, None, TableMode::Share),
+                Listed::Advisory { database, arguments, bits, is_shared } => {
+                    let mode = if is_shared { TableMode::Share } else { TableMode::Exclusive };
+                    ("advisory", database, None, Some((arguments, bits)), mode)
+                }
+            };
+            SessionLock {
+                process_id,
+                kind: kind.into(),
+                database,
+                table,
+                key,
+                mode: format!("{mode:?}Lock"),
+                is_granted,
+            }
+        })
+    }
+
+    /// Returns the row of `pg_stat_activity` for this session.
+    pub(crate) fn describe(&self) -> Activity {
+        let awaited = self.locker.is_blocked().then(|| self.locks().find(|lock| !lock.is_granted)).flatten();
+        Activity { awaited: awaited.map(|lock| lock.kind), ..lock(&self.activity).clone() }
+    }
+}
 
 impl Scope {
     pub(crate) async fn gather_sessions(&self) -> Result<()> {
@@ -15,6 +49,18 @@ impl Scope {
             self.activity.get_or_init(|| all);
         }
         Ok(())
+    }
+
+    pub(crate) async fn gather_locks(&self) -> Result<()> {
+        if self.locks.get().is_none() {
+            let all = self.ask(Question::Locks, Patience::Brief).await?;
+            self.locks.get_or_init(|| all);
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn find_blockers(&self, process_id: i32) -> Result<Vec<i32>> {
+        self.ask(Question::Blockers(process_id), Patience::Brief).await
     }
 
     pub(crate) fn gathered_sessions(&self) -> Vec<(Activity, bool)> {

@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use sql_functions::{Activity, Signal};
+use sql_functions::Signal;
 use sql_txn::Patience;
 use sql_types::{Budget, Error, Oid, Result};
 
+use crate::Gateway;
 use crate::scope::Identity;
-use crate::{Gateway, lock};
 
 /// How many bits of a process id tell the sessions of one gateway apart. They suffice for the most connections.
 const SESSION_BITS: u32 = 20;
@@ -20,8 +20,12 @@ const SESSION_BITS: u32 = 20;
 /// A question, whose answer is a list. Both travel as JSON, and a gateway ignores a question that it does not know.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// The [`Activity`] of all sessions, or of the one with a process id.
+    /// The activity of all sessions, or of the one with a process id.
     Activity(Option<i32>),
+    /// The locks of all sessions.
+    Locks,
+    /// The process ids of the sessions that a session waits for.
+    Blockers(i32),
     /// The process ids of the sessions in a database.
     SessionsIn(Oid),
     /// Sends a signal, and returns the process id if it has reached a session. The secret is that of a cancel request.
@@ -33,10 +37,10 @@ impl Question {
     /// Returns the only gateway that can have anything to say.
     fn addressee(&self) -> Option<u16> {
         match *self {
-            Self::Activity(Some(process_id)) | Self::Signal { process_id, .. } => {
-                Some(gateway_of(process_id))
-            }
-            Self::Activity(None) | Self::SessionsIn(_) => None,
+            Self::Activity(Some(process_id))
+            | Self::Blockers(process_id)
+            | Self::Signal { process_id, .. } => Some(gateway_of(process_id)),
+            Self::Activity(None) | Self::Locks | Self::SessionsIn(_) => None,
         }
     }
 }
@@ -109,9 +113,14 @@ impl Gateway {
         let json = match *question {
             Question::Activity(only) => {
                 let sessions = only.map_or_else(|| self.sessions(), |id| Vec::from_iter(self.session(id)));
-                let activity = |session: &Arc<Identity>| -> Activity { lock(&session.activity).clone() };
-                serde_json::to_vec(&Vec::from_iter(sessions.iter().map(activity)))
+                serde_json::to_vec(&Vec::from_iter(sessions.iter().map(|session| session.describe())))
             }
+            Question::Locks => serde_json::to_vec(&Vec::from_iter(
+                self.sessions().iter().flat_map(|session| session.locks()),
+            )),
+            Question::Blockers(id) => serde_json::to_vec(
+                &self.session(id).map(|session| session.locker.blockers()).unwrap_or_default(),
+            ),
             Question::SessionsIn(database) => {
                 let sessions =
                     self.sessions().into_iter().filter(|session| session.login.database == database);

@@ -83,7 +83,19 @@ pub(crate) enum Lifetime {
     Session,
 }
 
+/// What has happened to a portal since the last checkpoint.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Age {
+    /// It was opened, which a replay does again.
+    New,
+    /// Nothing.
+    Old,
+    /// It has run, which cannot be undone.
+    Advanced,
+}
+
 pub(crate) struct Portal {
+    pub age: Age,
     pub progress: Progress,
     pub columns: Option<Arc<[Column]>>,
     pub formats: Formats,
@@ -107,6 +119,7 @@ pub(crate) struct Portal {
 impl Portal {
     pub fn new(progress: Progress, columns: Option<Arc<[Column]>>, memory: Reservation) -> Box<Self> {
         Box::new(Self {
+            age: Age::New,
             progress,
             columns,
             formats: Formats::TEXT,
@@ -119,6 +132,22 @@ impl Portal {
             memory: Arc::new(memory),
             cursor_memory: None,
         })
+    }
+
+    /// Notes that it runs.
+    pub fn touch(&mut self) {
+        if self.age == Age::Old {
+            self.age = Age::Advanced;
+        }
+    }
+
+    /// Returns whether it has a plan that no snapshot has confirmed yet.
+    pub fn lacks_snapshot(&self) -> bool {
+        match &self.progress {
+            Progress::Waiting(command, ..) => matches!(command, Command::Query(_)),
+            Progress::Returning(Source::Running(execution), _) => execution.lacks_snapshot(),
+            _ => false,
+        }
     }
 
     /// Notes that it now waits for its client. If it holds too much memory for that, it fails and releases the memory.

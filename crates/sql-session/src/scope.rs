@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 use sql_catalog::{Catalog, SearchPath};
-use sql_functions::{Activity, Environment, Pause, PreparedStatement, Setting, Signal, Topic, Waiting};
+use sql_functions::{
+    Activity, Environment, Pause, PreparedStatement, SessionLock, Setting, Signal, Topic, Waiting,
+};
 use sql_spill::{Host, Workspace};
 use sql_system::Namespace;
+use sql_txn::Locker;
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Context, Oid, Reservation, Result, Value};
+use sql_types::{Budget, Context, Notice, Oid, Reservation, Result, Value};
 
 use crate::inputs::Inputs;
 use crate::large_values::LargeValues;
@@ -20,12 +23,16 @@ use crate::settings::{Settings, Values};
 use crate::statement::Prepared;
 use crate::{Client, Gateway, Login, lock, role};
 
+/// The most notices that wait for one row of a result.
+const MAX_NOTICES: usize = 1_000;
+
 /// What stays the same for a whole session.
 pub(crate) struct Identity {
     pub login: Login,
     pub client: Arc<dyn Client>,
     pub gateway: Arc<Gateway>,
     pub budget: Budget,
+    pub locker: Locker,
     pub inputs: Mutex<Inputs>,
     pub activity: Mutex<Activity>,
     pub outbox: Mutex<Outbox>,
@@ -77,6 +84,10 @@ pub(crate) struct Scope {
     pub cursor_budget: Option<Budget>,
     /// The sessions of all gateways, once the statement has asked for them.
     pub activity: OnceLock<Vec<Activity>>,
+    /// Their locks, likewise.
+    pub locks: OnceLock<Vec<SessionLock>>,
+    /// What functions have to tell the client.
+    pub notices: Mutex<Vec<Notice>>,
 }
 
 impl Scope {
@@ -152,11 +163,27 @@ impl Environment for Scope {
     fn gather(&self, topic: Topic) -> Waiting<'_, ()> {
         match topic {
             Topic::Sessions => Box::pin(self.gather_sessions()),
+            Topic::Locks => Box::pin(self.gather_locks()),
         }
     }
 
     fn sessions(&self) -> Vec<(Activity, bool)> {
         self.gathered_sessions()
+    }
+
+    fn locks(&self) -> Vec<SessionLock> {
+        self.locks.get().cloned().unwrap_or_default()
+    }
+
+    fn blockers(&self, process_id: i32) -> Waiting<'_, Vec<i32>> {
+        Box::pin(self.find_blockers(process_id))
+    }
+
+    fn warn(&self, notice: Notice) {
+        let mut notices = lock(&self.notices);
+        if notices.len() < MAX_NOTICES && self.values.shows(notice.severity) {
+            notices.push(notice);
+        }
     }
 
     fn sessions_in(&self, database: Oid) -> Waiting<'_, Vec<i32>> {

@@ -153,7 +153,7 @@ pub(crate) struct Planned {
     /// Those of a portal, which differ in the modifiers that planning has found.
     pub result: Option<Arc<[Column]>>,
     pub verb: Verb,
-    /// Whether it changes or claims rows.
+    /// Whether it changes or locks rows.
     pub writes: bool,
     /// Roughly the memory that it takes.
     pub bytes: usize,

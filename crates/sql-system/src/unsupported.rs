@@ -6,7 +6,7 @@ use sql_types::{Error, Oid, error};
 const CATALOGS: &str = "\
     pg_aggregate pg_aios pg_amop pg_amproc pg_authid pg_available_extension_versions \
     pg_backend_memory_contexts pg_cast pg_config pg_conversion pg_cursors pg_file_settings pg_group \
-    pg_hba_file_rules pg_ident_file_mappings pg_init_privs pg_largeobject pg_locks pg_operator pg_opfamily \
+    pg_hba_file_rules pg_ident_file_mappings pg_init_privs pg_largeobject pg_operator pg_opfamily \
     pg_parameter_acl pg_replication_origin pg_replication_origin_status pg_replication_slots pg_seclabels \
     pg_shadow pg_shdepend pg_shmem_allocations pg_shmem_allocations_numa pg_shseclabel \
     pg_stat_all_indexes pg_stat_all_tables pg_stat_archiver pg_stat_bgwriter pg_stat_checkpointer \

@@ -4,11 +4,13 @@
 //! A [`Transaction`] reads at a snapshot and keeps its writes. Its commit is one write of the [`Store`], on the condition
 //! that nothing which it read has changed. It commits only if all that it has looked up in the catalog is still the same,
 //! so two definitions of an object are never in use at once. If one write is not enough, it stages its changes in many, and
-//! one write decides them.
+//! one write decides them. Below SERIALIZABLE, it locks what it changes, and the commit tests those locks instead.
 
 mod database;
+mod locks;
 pub mod mutant;
 mod peers;
+mod row_lock;
 mod span;
 mod stage;
 mod store;
@@ -19,13 +21,18 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use sql_types::{Error, error};
 
 pub use database::{Database, Findings, Records, Snapshot, Temporaries};
+pub use locks::{Listed, Locker, Timeouts};
 pub use peers::{Patience, Peers};
+pub use row_lock::{Held, LockRequest, Locked, LockedRow, Obstacle, OnLocked, Renewal, Takes};
 pub use span::Span;
 pub use stage::{Check, Intent, Locks, Owner, Stage, Staged};
 pub use store::{
     Change, ChangesPage, Condition, Event, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
 };
-pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction, View};
+pub use transaction::{
+    CachedValues, Deferred, Found, Growth, Isolation, Load, Mark, RowLock, Rules, Statement, Transaction,
+    View,
+};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]

@@ -128,6 +128,38 @@ mutants::mutants! {
     UnknownTemporaryChangeIsForgotten,
     /// The rows of temporary tables count as belonging to no table.
     RepairIgnoresTemporaryTables,
+    /// A commit does not test its row locks.
+    CommitIgnoresRowLocks,
+    /// A commit does not test the advisory locks of its session.
+    CommitIgnoresSessionLocks,
+    /// A transaction without writes ends without asking whether it still has its locks.
+    ReaderIgnoresLostLock,
+    /// A cycle of waits counts as a deadlock as soon as it is seen.
+    PhantomDeadlock,
+    /// Each member of a deadlock fails.
+    AllAreVictims,
+    /// A gateway gives up its shared lock on a table while sessions use that.
+    SharedLockEndsUnderUsers,
+    /// A replay adds to the counts of advisory locks that the first try has left.
+    ReplayCountsLocksAgain,
+    /// A transaction below SERIALIZABLE commits although a table that it has written has been altered.
+    WrittenTableMayChange,
+    /// A statement goes on with the row of its snapshot after it has locked that.
+    LockedRowIsNotRead,
+    /// A row that has got another primary key counts as deleted.
+    MovedRowIsSkipped,
+    /// Constraints read the snapshot of the statement, and not what was committed until their lock.
+    ConstraintReadsSnapshot,
+    /// A SERIALIZABLE transaction keeps the snapshot that it had before it waited for a lock.
+    WaiterKeepsSnapshot,
+    /// `LOCK TABLE` does not keep out the writers that take no locks.
+    TableLockMissesOptimists,
+    /// `LOCK TABLE` does not change the version of the catalog.
+    TableLockKeepsVersion,
+    /// A schema change does not wait for the users of its table.
+    SchemaChangeTakesNoLock,
+    /// A transaction commits with a later catalog without asking whether it still has its table locks.
+    LostTableLockCommits,
 }
 
 mutants::planting!();

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::Span;
+use crate::{Obstacle, Span};
 
 /// A transaction that holds locks in the store, which last for as long as its *record* says that it is open.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -18,6 +18,8 @@ pub struct Owner {
 pub struct Stage {
     /// The transaction.
     pub owner: Owner,
+    /// Its session, whose row locks are not in the way.
+    pub session: u64,
     /// The number of the attempt, from 1. Only the changes of the attempt that the record names in the end take effect.
     pub attempt: u32,
     /// The snapshot, for [`Check::Unchanged`].
@@ -57,6 +59,10 @@ pub enum Intent {
     KeyShare,
     /// It keeps others from changing the key.
     Share,
+    /// It locks the key as a put does.
+    NoKeyUpdate,
+    /// It locks the key as a deletion does.
+    Update,
     /// It sets the key when it commits.
     Put(Bytes),
     /// It deletes the key when it commits.
@@ -74,5 +80,5 @@ pub enum Staged {
         has_conflict: bool,
     },
     /// Another transaction is in the way of some of the locks.
-    Locked(Owner),
+    Locked(Obstacle),
 }

@@ -1,6 +1,6 @@
 //! What the gateway needs of the store. The program supplies a cluster, and the simulation a model.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use futures_util::stream::BoxStream;
 use sql_types::{Result, error};
 
 use crate::mutant::{Mutant, planted};
-use crate::{Owner, Span, Stage, Staged, conflict, unknown};
+use crate::{Held, LockRequest, Locked, Obstacle, Owner, Renewal, Span, Stage, Staged, conflict, unknown};
 
 /// An ordered store with snapshots and conditional writes.
 ///
@@ -73,6 +73,16 @@ pub trait Store: Send + Sync {
     /// Turns the first intents of a committed transaction in a span into versions. Returns what remains of the span.
     fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>>;
 
+    /// Takes row locks, or returns the staged commit that is in the way. It may be repeated, and after an error some of the
+    /// locks may have been taken. Any lock may be lost.
+    fn lock(&self, request: LockRequest) -> BoxFuture<'_, Result<Result<Locked, Owner>>>;
+
+    /// Keeps the first of some row locks from expiring, and at least one. Each is given by its key and its grant.
+    fn renew(&self, locks: Vec<(Bytes, u64)>) -> BoxFuture<'_, Result<Vec<Renewal>>>;
+
+    /// Ends the row locks of a session that have some numbers, in the range of a key. Returns where the next range begins.
+    fn unlock(&self, session: u64, numbers: Range<u64>, key: Bytes) -> BoxFuture<'_, Result<Option<Bytes>>>;
+
     /// Keeps a timestamp from getting too old for some time, and returns the id of that hold.
     fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>>;
 
@@ -122,11 +132,20 @@ impl dyn Store + '_ {
         self.try_commit(write).await?.map_err(|_| conflict())
     }
 
-    /// Like `commit`, but returns the transaction whose lock is in the way, if one is.
+    /// Like `commit`, but returns the staged commit whose lock is in the way, if one is.
     pub(crate) async fn try_commit(&self, write: Write) -> Result<Result<u64, Owner>> {
+        match self.offer(write).await? {
+            Ok(timestamp) => Ok(Ok(timestamp)),
+            Err(Obstacle::Owner(owner)) => Ok(Err(owner)),
+            Err(Obstacle::Row(..)) => Err(conflict()),
+        }
+    }
+
+    /// Like `commit`, but returns any lock that is in the way.
+    pub(crate) async fn offer(&self, write: Write) -> Result<Result<u64, Obstacle>> {
         let name = match self.write(write).await? {
             Outcome::Applied(timestamp) => return Ok(Ok(timestamp)),
-            Outcome::Locked(owner) => return Ok(Err(owner)),
+            Outcome::Locked(obstacle) => return Ok(Err(obstacle)),
             Outcome::Rejected => return Err(conflict()),
             Outcome::Unknown(_) if planted(Mutant::UnknownOutcomeIsReplayed) => return Err(conflict()),
             Outcome::Unknown(name) => name.ok_or_else(unknown)?,
@@ -339,6 +358,9 @@ pub enum Condition {
     Written(Bytes, Option<u64>),
     /// The barrier is no higher than this.
     BarrierAtMost(u64),
+    /// A row lock on the key has been held ever since it was granted. The other locks of its session then do not stop the
+    /// write either.
+    Held(Bytes, Held),
 }
 
 impl Condition {
@@ -355,8 +377,8 @@ pub enum Outcome {
     Applied(u64),
     /// It was not applied and never will be, usually because a condition did not hold.
     Rejected,
-    /// It was not applied, because the lock of a staged commit is in the way.
-    Locked(Owner),
+    /// It was not applied, because a lock is in the way.
+    Locked(Obstacle),
     /// It may have been applied, or may still be. If it has a name, [`Store::settle`] can ask again.
     Unknown(Option<String>),
 }

@@ -61,6 +61,7 @@ impl SqlState {
     pub const INVALID_CATALOG_NAME: Self = Self("3D000");
     pub const INVALID_SCHEMA_NAME: Self = Self("3F000");
     pub const SERIALIZATION_FAILURE: Self = Self("40001");
+    pub const DEADLOCK_DETECTED: Self = Self("40P01");
     pub const INSUFFICIENT_PRIVILEGE: Self = Self("42501");
     pub const SYNTAX_ERROR: Self = Self("42601");
     pub const INVALID_NAME: Self = Self("42602");
@@ -129,6 +130,6 @@ impl SqlState {
     /// Returns whether it is due to the circumstances, and not to the statement or the data.
     #[must_use]
     pub fn is_transient(self) -> bool {
-        ["08", "40", "53", "57", "58"].iter().any(|class| self.0.starts_with(class))
+        ["08", "40", "53", "55P03", "57", "58"].iter().any(|class| self.0.starts_with(class))
     }
 }

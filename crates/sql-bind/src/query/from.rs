@@ -2,7 +2,7 @@
 
 use pg_query::NodeEnum;
 use pg_query::protobuf::{Alias, Node, RangeSubselect};
-use sql_ir::{Expr, JoinKind, Relation};
+use sql_ir::{Expr, JoinKind, Locking, Relation};
 use sql_types::{Result, Type};
 
 use super::{Usage, compute, join};
@@ -75,18 +75,18 @@ impl Binder<'_> {
 
     fn subquery_item(&mut self, subquery: &RangeSubselect, is_nullable: bool) -> Result<(Relation, Item)> {
         let alias = subquery.alias.as_ref();
-        let is_locked = self.is_locked(alias_name(alias), is_nullable)?;
+        let locking = self.locking(alias_name(alias), is_nullable)?;
         let level = self.scopes.current_mut();
         level.begin_clause(Clause::FromSubquery, if subquery.lateral { 0 } else { level.items.len() });
-        let query = self
-            .subselect(required(subquery.subquery.as_deref())?, Usage { is_locked, keeps_unknown: false })?;
+        let query =
+            self.subselect(required(subquery.subquery.as_deref())?, Usage { locking, keeps_unknown: false })?;
         let (relation, columns) = self.materialize(query, self.scopes.current_number())?;
         Ok((relation, Item::new(None, columns).with_alias(alias)?))
     }
 
-    pub(super) fn is_locked(&self, name: Option<&str>, is_nullable: bool) -> Result<bool> {
-        let is_locked = self.scopes.current().locks.cover(name);
-        if is_locked && is_nullable {
+    pub(super) fn locking(&self, name: Option<&str>, is_nullable: bool) -> Result<Option<Locking>> {
+        let locking = self.scopes.current().locks.cover(name);
+        if locking.is_some() && is_nullable {
             let spelling = self.scopes.current().locks.spelling();
             fail!(
                 -1,
@@ -94,6 +94,6 @@ impl Binder<'_> {
                 "{spelling} cannot be applied to the nullable side of an outer join"
             );
         }
-        Ok(is_locked)
+        Ok(locking)
     }
 }

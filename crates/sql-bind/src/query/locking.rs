@@ -1,9 +1,11 @@
-//! `FOR UPDATE` and its weaker forms, all of which claim rows.
+//! `FOR UPDATE` and its weaker forms.
 
 use std::collections::BTreeMap;
 
 use pg_query::protobuf::{LockClauseStrength, LockWaitPolicy, Node, SelectStmt};
-use sql_types::{Error, Result, bail};
+use sql_catalog::{IfLocked, RowMode};
+use sql_ir::Locking;
+use sql_types::{Result, bail};
 
 use crate::binder::Binder;
 
@@ -12,22 +14,39 @@ use crate::binder::Binder;
 pub(crate) struct Locks {
     /// How one of them is spelled, if there are any.
     spelling: Option<&'static str>,
-    /// Whether one applies to all tables.
-    cover_all: bool,
+    /// How those without `OF` lock all tables.
+    of_all: Option<Locking>,
     /// The names after `OF`, with their locations.
-    names: BTreeMap<String, i32>,
+    names: BTreeMap<String, (i32, Locking)>,
+}
+
+/// Returns what two clauses for the same table amount to.
+fn strongest(one: Option<Locking>, other: Locking) -> Locking {
+    let one = one.unwrap_or(other);
+    Locking { mode: one.mode.max(other.mode), if_locked: one.if_locked.max(other.if_locked), ..other }
+}
+
+fn spelling(mode: RowMode) -> &'static str {
+    match mode {
+        RowMode::KeyShare => "FOR KEY SHARE",
+        RowMode::Share => "FOR SHARE",
+        RowMode::NoKeyUpdate => "FOR NO KEY UPDATE",
+        RowMode::Update => "FOR UPDATE",
+    }
 }
 
 impl Locks {
-    /// Returns whether they apply to the table, view or subquery with this name.
-    pub(super) fn cover(&self, name: Option<&str>) -> bool {
-        self.cover_all || name.is_some_and(|name| self.names.contains_key(name))
+    /// Returns how they lock the table, view or subquery with this name.
+    pub(super) fn cover(&self, name: Option<&str>) -> Option<Locking> {
+        name.and_then(|name| self.names.get(name))
+            .map(|(_, own)| strongest(self.of_all, *own))
+            .or(self.of_all)
     }
 
-    /// Fails if one names an item that has no rows to claim.
+    /// Fails if one names an item that has no rows to lock.
     pub(super) fn forbid_name(&self, name: Option<&str>, what: &str) -> Result<()> {
         match self.spelling.zip(name.and_then(|name| self.names.get(name))) {
-            Some((spelling, location)) => {
+            Some((spelling, (location, _))) => {
                 fail!(*location, FEATURE_NOT_SUPPORTED, "{spelling} cannot be applied to {what}")
             }
             None => Ok(()),
@@ -40,30 +59,34 @@ impl Locks {
 }
 
 impl Binder<'_> {
-    pub(super) fn locking_clauses(&mut self, nodes: &[Node], is_inherited: bool) -> Result<()> {
+    pub(super) fn locking_clauses(&mut self, nodes: &[Node], inherited: Option<Locking>) -> Result<()> {
         let locks = &mut self.scopes.current_mut().locks;
-        (locks.cover_all, locks.spelling) = (is_inherited, is_inherited.then_some("FOR UPDATE"));
+        (locks.of_all, locks.spelling) = (inherited, inherited.map(|locking| spelling(locking.mode)));
         for node in nodes {
             let clause = contents!(node, LockingClause)?;
-            let spelling = match clause.strength() {
-                LockClauseStrength::LcsForkeyshare => "FOR KEY SHARE",
-                LockClauseStrength::LcsForshare => "FOR SHARE",
-                LockClauseStrength::LcsFornokeyupdate => "FOR NO KEY UPDATE",
-                _ => "FOR UPDATE",
+            let mode = match clause.strength() {
+                LockClauseStrength::LcsForkeyshare => RowMode::KeyShare,
+                LockClauseStrength::LcsForshare => RowMode::Share,
+                LockClauseStrength::LcsFornokeyupdate => RowMode::NoKeyUpdate,
+                _ => RowMode::Update,
             };
-            match clause.wait_policy() {
-                LockWaitPolicy::LockWaitSkip => return Err(Error::unsupported("SKIP LOCKED")),
-                LockWaitPolicy::LockWaitError => return Err(Error::unsupported("NOWAIT")),
-                _ => {}
-            }
+            let if_locked = match clause.wait_policy() {
+                LockWaitPolicy::LockWaitSkip => IfLocked::Skip,
+                LockWaitPolicy::LockWaitError => IfLocked::Fail,
+                _ => IfLocked::Wait,
+            };
+            let (spelling, locking) = (spelling(mode), Locking { mode, if_locked, is_explicit: true });
             locks.spelling = Some(spelling);
-            locks.cover_all |= clause.locked_rels.is_empty();
+            if clause.locked_rels.is_empty() {
+                locks.of_all = Some(strongest(locks.of_all, locking));
+            }
             for node in &clause.locked_rels {
                 let name = contents!(node, RangeVar)?;
                 if !name.schemaname.is_empty() {
                     fail!(name.location, SYNTAX_ERROR, "{spelling} must specify unqualified relation names");
                 }
-                locks.names.insert(name.relname.clone(), name.location);
+                let earlier = locks.names.get(&name.relname).map(|(_, earlier)| *earlier);
+                locks.names.insert(name.relname.clone(), (name.location, strongest(earlier, locking)));
             }
             self.footprint.count_volatile_call();
         }
@@ -92,7 +115,7 @@ impl Binder<'_> {
         if let Some((_, construct)) = obstacles.iter().find(|(is_present, _)| *is_present) {
             return self.forbid_locks(construct);
         }
-        for (name, location) in &level.locks.names {
+        for (name, (location, _)) in &level.locks.names {
             if !level.items.iter().any(|item| item.name.as_deref() == Some(name)) {
                 fail!(
                     *location,

@@ -64,7 +64,7 @@ fn source(relation: Relation, storage: Oid) -> Result<(Arc<Table>, ViewRules)> {
         other => (other, None),
     };
     let (table, columns) = match relation {
-        Relation::Table { table, columns, for_update: false } => (table, columns),
+        Relation::Table { table, columns, locking: None } => (table, columns),
         Relation::Sort { .. } | Relation::Limit { .. } | Relation::Distinct { .. } => {
             return Err(refusal("ORDER BY, LIMIT or DISTINCT on single rows"));
         }
@@ -241,6 +241,6 @@ impl Binder<'_> {
         };
         let mut columns = Vec::from_iter(columns.into_iter().map(|column| column.value));
         let values = columns.split_off(key.len());
-        Ok((super::scan(&Arc::new(stored), &vars, false), columns, values))
+        Ok((super::scan(&Arc::new(stored), &vars, None), columns, values))
     }
 }

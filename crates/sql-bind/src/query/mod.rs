@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pg_query::protobuf::{Node, SelectStmt, SetOperation};
-use sql_ir::{Expr, JoinKind, Relation, Var};
+use sql_ir::{Expr, JoinKind, Locking, Relation, Var};
 use sql_types::{Error, Result, Type};
 
 pub(crate) use self::locking::Locks;
@@ -54,8 +54,8 @@ impl Target {
 pub(crate) struct Usage {
     /// Whether the context gives types to its literals and parameters, as `INSERT` and `UNION` do.
     pub keeps_unknown: bool,
-    /// Whether a `FOR UPDATE` around it applies to its tables.
-    pub is_locked: bool,
+    /// How a clause around it locks the rows of its tables.
+    pub locking: Option<Locking>,
 }
 
 /// Returns what a query without `FROM` reads.
@@ -89,7 +89,7 @@ impl Binder<'_> {
         }
         self.in_new_level(|binder| {
             binder.with_clause(select.with_clause.as_ref())?;
-            binder.locking_clauses(&select.locking_clause, usage.is_locked)?;
+            binder.locking_clauses(&select.locking_clause, usage.locking)?;
             if select.op() != SetOperation::SetopNone {
                 binder.set_operation(select)
             } else if select.values_lists.is_empty() {

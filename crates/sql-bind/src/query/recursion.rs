@@ -24,7 +24,7 @@ pub(super) fn union_of(query: &CommonTableExpr) -> Option<&SelectStmt> {
 impl Binder<'_> {
     /// Binds a `UNION` whose second term may refer to the `WITH` query that it defines.
     pub(super) fn recursive_union(&mut self, query: &CommonTableExpr, union: &SelectStmt) -> Result<Query> {
-        let (name, usage) = (&query.ctename, Usage { keeps_unknown: true, is_locked: false });
+        let (name, usage) = (&query.ctename, Usage { keeps_unknown: true, locking: None });
         self.with_clause(union.with_clause.as_ref())?;
         let first = self.query(required(union.larg.as_deref())?, usage)?;
 

@@ -16,7 +16,7 @@ use crate::tree::{self, required};
 impl Binder<'_> {
     pub(super) fn set_operation(&mut self, select: &SelectStmt) -> Result<Query> {
         self.forbid_locks("UNION/INTERSECT/EXCEPT")?;
-        let usage = Usage { keeps_unknown: true, is_locked: false };
+        let usage = Usage { keeps_unknown: true, locking: None };
         let left = self.query(required(select.larg.as_deref())?, usage)?;
         let right = self.query(required(select.rarg.as_deref())?, usage)?;
         self.combine_queries(select, left, right)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pg_query::protobuf::RangeVar;
 use sql_catalog::{ColumnId, IndexKind, Kind, Name, Object, Privileges, Table, View, ViewSource};
-use sql_ir::{Expr, Relation, Var};
+use sql_ir::{Expr, Locking, Relation, Var};
 use sql_system::{Found, SystemTable};
 use sql_types::{Error, Oid, Result, Type, Value, bail, error};
 
@@ -32,29 +32,29 @@ impl Binder<'_> {
         }
         let name = relation_name(node, self.environment)?;
         let found = self.find_relation(&name)?;
-        let is_locked = self.is_locked(visible_name, is_nullable)?;
+        let locking = self.locking(visible_name, is_nullable)?;
         let (relation, mut item) = match found {
             Found::User(Kind::Table, id) => {
                 let table = self.catalog().table(id)?;
                 let (row, item) = self.table_row(table)?;
-                (scan(table, &row, is_locked), item)
+                (scan(table, &row, locking), item)
             }
-            Found::User(Kind::MaterializedView, _) if is_locked => {
+            Found::User(Kind::MaterializedView, _) if locking.is_some() => {
                 bail!(WRONG_OBJECT_TYPE, "cannot lock rows in materialized view \"{}\"", name.name)
             }
             Found::User(Kind::View | Kind::MaterializedView, id) => {
-                self.view_item(self.catalog().view(id)?, is_locked)?
+                self.view_item(self.catalog().view(id)?, locking)?
             }
             Found::User(Kind::Sequence, _) => return Err(Error::unsupported("a sequence in FROM")),
             Found::User(Kind::Index, _) => bail!(WRONG_OBJECT_TYPE, "cannot open relation \"{}\"", name.name),
-            Found::System(_) if is_locked => {
+            Found::System(_) if locking.is_some() => {
                 return Err(Error::unsupported("locking the rows of a system table"));
             }
             Found::System(table) => self.system_item(table)?,
         };
         if let Found::User(_, id) = found {
             self.require(id, Privileges::SELECT);
-            if is_locked {
+            if locking.is_some() {
                 self.require(id, Privileges::UPDATE);
             }
             // A view has looked its names up when it was created.
@@ -134,16 +134,16 @@ impl Binder<'_> {
         Ok((Relation::System { table, columns: vars }, item))
     }
 
-    pub(crate) fn view_query(&mut self, view: &Arc<View>, is_locked: bool) -> Result<Query> {
+    pub(crate) fn view_query(&mut self, view: &Arc<View>, locking: Option<Locking>) -> Result<Query> {
         self.expand(VIEW_COST + view.query.len() / BYTES_PER_NODE)?;
         self.in_view(view, |binder| {
             let parsed = parse(&view.query)?;
-            binder.subselect(&required(parsed.first())?.node, Usage { is_locked, keeps_unknown: false })
+            binder.subselect(&required(parsed.first())?.node, Usage { locking, keeps_unknown: false })
         })
     }
 
-    fn view_item(&mut self, view: &Arc<View>, is_locked: bool) -> Result<(Relation, Item)> {
-        let mut query = self.view_query(view, is_locked)?;
+    fn view_item(&mut self, view: &Arc<View>, locking: Option<Locking>) -> Result<(Relation, Item)> {
+        let mut query = self.view_query(view, locking)?;
         if let Some(table) = view.table {
             let stored = self.catalog().table(table)?.views.iter().find(|stored| stored.view == view.id);
             let stored = stored.ok_or_else(|| Error::internal("a table has lost a view"))?;
@@ -192,10 +192,10 @@ impl Binder<'_> {
 }
 
 /// Returns the rows of a table, with a variable for each of [`Table::row_columns`].
-pub(crate) fn scan(table: &Arc<Table>, row: &[Var], for_update: bool) -> Relation {
+pub(crate) fn scan(table: &Arc<Table>, row: &[Var], locking: Option<Locking>) -> Relation {
     Relation::Table {
         table: table.clone(),
         columns: table.row_columns().zip(row.iter().copied()).collect(),
-        for_update,
+        locking,
     }
 }

@@ -104,7 +104,7 @@ impl Binder<'_> {
     ) -> Result<(Relation, Vec<Expr>)> {
         match plain_rows(select) {
             [] => {
-                let query = self.query(select, Usage { keeps_unknown: true, is_locked: false })?;
+                let query = self.query(select, Usage { keeps_unknown: true, locking: None })?;
                 let sources = query.targets.into_iter().map(|target| Some(target.into_operand())).collect();
                 Ok((query.relation, self.insert_row(sources, layout)?))
             }

@@ -8,8 +8,8 @@ mod returning;
 use std::sync::Arc;
 
 use pg_query::protobuf::{DeleteStmt, Node, RangeVar, UpdateStmt};
-use sql_catalog::{Kind, Privileges, Table};
-use sql_ir::{Relation, Var, Write, WriteKind};
+use sql_catalog::{Kind, Privileges, RowMode, Table};
+use sql_ir::{Locking, Relation, Var, Write, WriteKind};
 use sql_system::Found;
 use sql_types::{Error, Oid, Result};
 
@@ -41,8 +41,12 @@ impl<'a> Binder<'a> {
     pub(crate) fn update(&mut self, update: &UpdateStmt) -> Result<BoundWrite> {
         self.with_clause(update.with_clause.as_ref())?;
         let destination = self.destination(required(update.relation.as_ref())?, Change::Update)?;
-        let (input, old) =
-            self.rows_to_change(destination, &update.from_clause, update.where_clause.as_deref())?;
+        let (input, old) = self.rows_to_change(
+            destination,
+            RowMode::NoKeyUpdate,
+            &update.from_clause,
+            update.where_clause.as_deref(),
+        )?;
         let (result, targets) =
             self.returning(destination, update.returning_clause.as_ref(), Versions::Both)?;
         let assignments = self.assignments(destination.table, &update.target_list)?;
@@ -52,8 +56,12 @@ impl<'a> Binder<'a> {
     pub(crate) fn delete(&mut self, delete: &DeleteStmt) -> Result<BoundWrite> {
         self.with_clause(delete.with_clause.as_ref())?;
         let destination = self.destination(required(delete.relation.as_ref())?, Change::Delete)?;
-        let (input, old) =
-            self.rows_to_change(destination, &delete.using_clause, delete.where_clause.as_deref())?;
+        let (input, old) = self.rows_to_change(
+            destination,
+            RowMode::Update,
+            &delete.using_clause,
+            delete.where_clause.as_deref(),
+        )?;
         let (result, targets) =
             self.returning(destination, delete.returning_clause.as_ref(), Versions::Old)?;
         Ok((destination.write(input, WriteKind::Delete { old }, result), targets))
@@ -109,12 +117,13 @@ impl<'a> Binder<'a> {
     fn rows_to_change(
         &mut self,
         destination: Destination<'_>,
+        mode: RowMode,
         others: &[Node],
         condition: Option<&Node>,
     ) -> Result<(Relation, Vec<Var>)> {
         let (old, item) = self.destination_row(destination)?;
         let table = self.add_item(
-            scan(destination.table, &old, false),
+            scan(destination.table, &old, Some(Locking::of_write(mode))),
             Item { access: Access::Premature, ..item },
             false,
         )?;

@@ -5,11 +5,11 @@ use sql_types::{Error, Result};
 
 use super::Node;
 use super::aggregate::Grouping;
-use super::claim::Claim;
 use super::evaluating::evaluating;
 use super::filter::{Filter, OneTimeFilter};
 use super::full_join::FullHashJoin;
 use super::limit::Limit;
+use super::lock::Locking;
 use super::lookup::LookupJoin;
 use super::materialize::Materializing;
 use super::nested_loop::NestedLoop;
@@ -93,7 +93,7 @@ pub(crate) fn build<'p>(plan: &'p Plan, operator: &'p Operator) -> Result<Node<'
         Operator::Recursion { all, inputs, columns, previous } => {
             Box::new(Recursion::new(build(&inputs[0])?, build(&inputs[1])?, *all, columns, previous))
         }
-        Operator::Claim { input, keys, columns } => Box::new(Claim::new(build(input)?, keys, columns)),
+        Operator::Lock(lock) => Box::new(Locking::new(build(&lock.input)?, lock)),
     })
 }
 

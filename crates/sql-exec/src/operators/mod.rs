@@ -23,12 +23,12 @@ macro_rules! pull {
 mod aggregate;
 mod batch_size;
 mod build;
-mod claim;
 mod evaluating;
 mod filter;
 mod full_join;
 mod hash_table;
 mod limit;
+mod lock;
 mod lookup;
 mod materialize;
 mod nested_loop;

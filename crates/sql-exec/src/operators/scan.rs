@@ -32,7 +32,7 @@ pub(super) async fn point_key(scan: &Scan, cx: &mut Context<'_>) -> Result<Optio
 }
 
 fn view<'p>(scan: &'p Scan, cx: &Context<'_>) -> View<'p> {
-    View { mark: cx.scan_mark(), columns: Some(&scan.columns) }
+    View { mark: cx.scan_mark(), columns: Some(&scan.columns), is_skimming: scan.is_skimming }
 }
 
 /// Sets the variables of a scan.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use bytes::Bytes;
-use sql_catalog::{Action, Table};
+use sql_catalog::{Action, RowMode, Table};
 use sql_functions::cast::{Coercion, cast};
 use sql_spill::Queue;
 use sql_txn::Deferred;
@@ -124,7 +124,12 @@ async fn act(reference: &Reference, action: Action, events: &[Event], cx: &mut C
     let keys = Vec::from_iter(events.iter().map(|event| &event.check.values[..]));
     let limit = if action == Action::Restrict { 1 } else { usize::MAX };
     let mut children = Queue::new(cx.workspace());
-    reference.children(&keys, limit, cx.transaction, cx.environment, &mut children).await?;
+    let mode = match action {
+        Action::NoAction | Action::Restrict => RowMode::KeyShare,
+        Action::Cascade if events.iter().any(|event| event.replacement.is_none()) => RowMode::Update,
+        _ => RowMode::NoKeyUpdate,
+    };
+    reference.children(&keys, limit, mode, cx.transaction, cx.environment, &mut children).await?;
     let replacements =
         BTreeMap::from_iter(keys.into_iter().zip(events.iter().map(|event| &event.replacement)));
 

@@ -1,7 +1,7 @@
 //! Keeps up what is being built for a table. That does not exist yet, so it must not fail a writer.
 
 use sql_catalog::{Build, ColumnId, Shadow, Table, Target, keys};
-use sql_txn::Mark;
+use sql_txn::Takes;
 use sql_types::{Result, Value};
 
 use super::{maintain_view, project, rules_of, set_all};
@@ -55,7 +55,12 @@ async fn replace_entries(shadow: &Shadow, rows: [Option<&[Value]>; 2], cx: &mut 
     let mut is_own = true;
     let removed = old.first().filter(|_| !planted(Mutant::DeleteRemovesEntryOfOtherRow));
     for (key, _) in removed.into_iter().chain(new.first()).filter(|(_, value)| !value.is_empty()) {
-        let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
+        let holder = cx
+            .transaction
+            .get_to_set(vec![key.clone()], Takes::All)
+            .await?
+            .pop()
+            .and_then(|(value, _)| value);
         is_own &= holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| *own == holder));
     }
     old.into_iter().try_for_each(|(key, _)| cx.transaction.delete(key))?;

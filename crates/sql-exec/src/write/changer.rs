@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_catalog::{Index, IndexKind, Shadow, Table, keys};
-use sql_txn::Mark;
+use sql_txn::{Isolation, Takes};
 use sql_types::{Error, Names, Reservation, Result, Value};
 
 use super::references::Reference;
 use super::{actions, builds, maintain_view, rules_of, set_all, size_of_row, violation};
 use crate::context::Context;
+use crate::mutant::{Mutant, planted};
 
 /// A whole row, with its key and value in each of [`Table::all_indexes`].
 pub(super) struct Row {
@@ -69,6 +70,24 @@ impl Change {
         let had = |key: &Bytes| self.old.iter().flat_map(|old| &old.entries).any(|(old, _)| old == key);
         self.new.iter().flat_map(|new| new.unique_keys(table)).filter(move |(_, key)| !had(key))
     }
+
+    /// Returns the keys that have to be locked for their deletion: the unique ones that the row loses, and then also its
+    /// own. The row of a deletion is locked like that already.
+    fn keys_to_lock(&self, table: &Table) -> Vec<Bytes> {
+        let Some(old) = &self.old else { return Vec::new() };
+        let stays = |key: &Bytes| self.new.iter().flat_map(|new| &new.entries).any(|(new, _)| new == key);
+        let mut lost =
+            Vec::from_iter(old.unique_keys(table).map(|(_, key)| key).filter(|key| !stays(key)).cloned());
+        let changes_key = self.new.is_some() && !lost.is_empty();
+        lost.retain(|key| key != old.key());
+        changes_key.then(|| old.key().clone()).into_iter().chain(lost).collect()
+    }
+}
+
+struct Known {
+    value: Option<Bytes>,
+    /// Whether the statement may replace the value without a further lock.
+    is_secured: bool,
 }
 
 /// Changes the rows of one table.
@@ -79,7 +98,7 @@ pub(super) struct Changer {
     /// The indexes of each of its builds.
     shadows: Vec<Option<Shadow>>,
     /// The values of the keys that were read ahead. They are empty if only their existence was asked for.
-    known: BTreeMap<Bytes, Option<Bytes>>,
+    known: BTreeMap<Bytes, Known>,
     memory: Reservation,
 }
 
@@ -98,13 +117,25 @@ impl Changer {
     /// Begins a batch: finds out at once which of the unique keys that its rows gain are taken.
     pub async fn read_ahead(&mut self, batch: &[Change], cx: &mut Context<'_>) -> Result<()> {
         self.forget();
+        self.lock_lost_keys(batch, cx).await?;
         let gained = batch.iter().flat_map(|change| change.gained_keys(&self.table));
         let keys = Vec::from_iter(gained.map(|(_, key)| key.clone()));
         if !keys.is_empty() {
             let taken = cx.transaction.expect_absent(keys.clone()).await?;
-            self.known.extend(keys.into_iter().zip(taken.into_iter().map(|taken| taken.then(Bytes::new))));
+            let known =
+                taken.into_iter().map(|taken| Known { value: taken.then(Bytes::new), is_secured: !taken });
+            self.known.extend(keys.into_iter().zip(known));
         }
         Ok(())
+    }
+
+    /// Waits for the transactions that depend on the keys which some changes remove, and keeps further ones out.
+    pub async fn lock_lost_keys(&self, changes: &[Change], cx: &mut Context<'_>) -> Result<()> {
+        if !cx.transaction.locks_rows() || planted(Mutant::LostKeyIsNotLocked) {
+            return Ok(());
+        }
+        let keys = Vec::from_iter(changes.iter().flat_map(|change| change.keys_to_lock(&self.table)));
+        if keys.is_empty() { Ok(()) } else { Box::pin(cx.transaction.lock_to_delete(keys)).await }
     }
 
     /// Forgets what was read ahead.
@@ -113,20 +144,32 @@ impl Changer {
         self.memory.clear();
     }
 
-    /// Reads the values of keys ahead.
-    pub async fn read_values(&mut self, mut keys: Vec<Bytes>, cx: &mut Context<'_>) -> Result<()> {
-        keys.retain(|key| !self.known.contains_key(key));
-        let values = cx.transaction.get_many(keys.clone(), Mark::LATEST).await?;
-        self.memory.grow(values.iter().flatten().map(Bytes::len).sum())?;
-        self.known.extend(keys.into_iter().zip(values));
+    /// Reads the values of keys ahead. Below SERIALIZABLE, it locks those that `takes` names.
+    pub async fn read_values(
+        &mut self,
+        mut keys: Vec<Bytes>,
+        takes: Takes,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        keys.retain(|key| self.known_as(key, takes).is_none());
+        let secures = takes == Takes::All || !cx.transaction.locks_rows();
+        for (key, value) in keys.clone().into_iter().zip(read(keys, takes, cx).await?) {
+            self.memory.grow(value.as_ref().map_or(0, Bytes::len))?;
+            self.known.insert(key, Known { is_secured: secures || value.is_none(), value });
+        }
         Ok(())
     }
 
-    pub async fn get(&self, key: &Bytes, cx: &mut Context<'_>) -> Result<Option<Bytes>> {
+    fn known_as(&self, key: &Bytes, takes: Takes) -> Option<&Known> {
+        self.known.get(key).filter(|known| known.is_secured || takes != Takes::All)
+    }
+
+    /// Returns the value of a key, which is locked as for [`Changer::read_values`].
+    pub async fn get(&self, key: &Bytes, takes: Takes, cx: &mut Context<'_>) -> Result<Option<Bytes>> {
         // A `WITH` query may have written it since, if an expression was the first to ask for its rows.
-        match self.known.get(key) {
-            Some(value) if !cx.transaction.has_written(key, None)? => Ok(value.clone()),
-            _ => cx.transaction.get(key.clone(), Mark::LATEST).await,
+        match self.known_as(key, takes) {
+            Some(known) if !cx.transaction.has_written(key, None)? => Ok(known.value.clone()),
+            _ => Ok(Box::pin(read(vec![key.clone()], takes, cx)).await?.pop().flatten()),
         }
     }
 
@@ -169,12 +212,15 @@ impl Changer {
         // PostgreSQL tests the oldest index first, which need not be the primary one.
         gained.sort_by_key(|(index, _)| index.id);
         for (index, key) in gained {
-            if let (Some(_), Some(new)) = (self.get(key, cx).await?, &change.new) {
+            if let (Some(_), Some(new)) = (self.get(key, Takes::Absent, cx).await?, &change.new) {
                 return Err(violation::unique(&self.table, index, &new.values, cx.environment));
             }
         }
         actions::note(&self.table, &self.references, &change, cx)?;
         let Change { old, new } = change;
+        if let Some((old, _)) = old.as_ref().zip(new.as_ref()).filter(|(old, new)| old.key() != new.key()) {
+            cx.transaction.note_moved_row(self.table.id, old.key())?;
+        }
         for at in 0..=self.table.indexes.len() {
             let [old, new] = [&old, &new].map(|row| row.as_ref().and_then(|row| row.entries.get(at)));
             if let Some((key, _)) = old.filter(|old| new.is_none_or(|new| new.0 != old.0)) {
@@ -197,4 +243,14 @@ impl Changer {
         }
         Ok(new.or(old).map(|row| row.values))
     }
+}
+
+/// Returns the newest values of keys. REPEATABLE READ must not go on with a row that its snapshot lacks.
+async fn read(keys: Vec<Bytes>, takes: Takes, cx: &mut Context<'_>) -> Result<Vec<Option<Bytes>>> {
+    let values = cx.transaction.get_to_set(keys, takes).await?;
+    let is_unseen = values.iter().any(|(value, is_later)| value.is_some() && *is_later);
+    if is_unseen && takes == Takes::All && cx.transaction.isolation() == Isolation::RepeatableRead {
+        return Err(cx.transaction.final_conflict());
+    }
+    Ok(values.into_iter().map(|(value, _)| value).collect())
 }

@@ -1,6 +1,6 @@
 //! Checks that no row refers to a key that does not exist.
 
-use sql_catalog::{Action, Deferral, Name, Table, keys};
+use sql_catalog::{Action, Deferral, Name, RowMode, Table, keys};
 use sql_functions::Environment;
 use sql_spill::Queue;
 use sql_txn::{Deferred, Mark, Transaction};
@@ -79,7 +79,11 @@ async fn run_deferred(
     while let Some((_, batch)) = events.next_batch(&workspace)? {
         // Checks that find their rows among the transaction's writes never wait.
         workspace.check_interrupt()?;
-        run(&Vec::from_iter(batch.into_iter().map(|event| event.check)), transaction, environment).await?;
+        transaction.enter(&transaction.statement());
+        let result =
+            run(&Vec::from_iter(batch.into_iter().map(|event| event.check)), transaction, environment).await;
+        transaction.leave();
+        result?;
     }
     Ok(())
 }
@@ -111,7 +115,7 @@ async fn find_violation(
     if checks.iter().any(|check| check.is_removed) {
         let keys = Vec::from_iter(failed.iter().map(|check| &check.values[..]));
         let mut children = Queue::new(transaction.workspace().clone());
-        reference.children(&keys, 1, transaction, environment, &mut children).await?;
+        reference.children(&keys, 1, RowMode::KeyShare, transaction, environment, &mut children).await?;
         let error = |row: Vec<Value>| {
             violation::still_referenced(
                 reference,

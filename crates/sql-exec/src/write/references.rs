@@ -1,18 +1,18 @@
 //! Finds the parents and the children of a foreign key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{Catalog, ColumnId, ForeignKey, Index, Table, Target, keys};
+use sql_catalog::{Catalog, ColumnId, ForeignKey, IfLocked, Index, RowMode, Table, TableMode, Target, keys};
 use sql_functions::Environment;
 use sql_functions::cast::{Coercion, cast, coercion};
 use sql_spill::Queue;
-use sql_txn::{Mark, Span, Transaction};
+use sql_txn::{Found, Mark, RowLock, Span, Transaction};
 use sql_types::{Context, Error, Oid, Result, Scalar, Type, Value, key};
 
 use super::changer::Row;
-use super::{BATCH_BYTES, project};
+use super::{BATCH_BYTES, BATCH_ROWS, project, size_of_row};
 use crate::mutant::{Mutant, planted};
 
 /// The number of keys that one call asks for while it looks for children.
@@ -99,8 +99,89 @@ impl Reference {
     }
 
     /// Finds up to `limit` rows that refer to any of the parent's keys `wanted`, after all writes so far. Each is followed
-    /// by that key, as the parent has it.
+    /// by that key, as the parent has it. Below SERIALIZABLE, they are locked.
     pub async fn children(
+        &self,
+        wanted: &[&[Value]],
+        limit: usize,
+        mode: RowMode,
+        transaction: &mut Transaction,
+        environment: &dyn Environment,
+        children: &mut Queue<Vec<Value>>,
+    ) -> Result<()> {
+        if !transaction.locks_rows() || planted(Mutant::ChildrenAreNotLocked) {
+            return self.find_children(wanted, limit, transaction, environment, children).await;
+        }
+        loop {
+            // Each lock lets reads see a later moment, and a row could then move past the scan. So all are found first.
+            let mut found = Queue::new(transaction.workspace().clone());
+            self.find_children(wanted, limit, transaction, environment, &mut found).await?;
+            let is_complete = found.len() < limit as u64;
+            Box::pin(self.lock_children(found, wanted, mode, transaction, environment, children)).await?;
+            if is_complete || !children.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Locks the rows that were found, and passes on the newest versions of those that are still children.
+    async fn lock_children(
+        &self,
+        mut found: Queue<Vec<Value>>,
+        wanted: &[&[Value]],
+        mode: RowMode,
+        transaction: &mut Transaction,
+        environment: &dyn Environment,
+        children: &mut Queue<Vec<Value>>,
+    ) -> Result<()> {
+        let (table, wanted) = (&*self.child, BTreeSet::from_iter(wanted.iter().copied()));
+        let since = transaction.chosen_snapshot().unwrap_or_default();
+        let lock = RowLock { mode, if_locked: IfLocked::Wait, most: usize::MAX, since, columns: None };
+        if mode > RowMode::KeyShare && !found.is_empty() {
+            transaction.use_tables(&[(table.id, TableMode::RowExclusive)]).await?;
+        }
+        let (mut rows, mut row_keys, mut bytes) = (VecDeque::new(), Vec::new(), 0);
+        loop {
+            while rows.len() < BATCH_ROWS
+                && bytes < BATCH_BYTES
+                && let Some(row) = found.pop()?
+            {
+                row_keys.push(keys::entry(table, &table.primary, &row).0);
+                bytes += size_of_row(&row);
+                rows.push_back(row);
+            }
+            if rows.is_empty() {
+                return Ok(());
+            }
+            let results = transaction.lock_rows(&row_keys, lock).await?;
+            row_keys.drain(..results.len());
+            for (result, row) in results.into_iter().zip(std::iter::from_fn(|| rows.pop_front())) {
+                bytes -= size_of_row(&row);
+                let child = match result {
+                    Found::Same => Some(row),
+                    Found::Changed(stored) => self.as_child_of(&wanted, &stored, environment)?,
+                    Found::Gone | Found::Busy => None,
+                };
+                child.into_iter().try_for_each(|child| children.push(child))?;
+            }
+        }
+    }
+
+    /// Decodes a row of the child, and appends its key as the parent has it, unless that is not wanted.
+    fn as_child_of(
+        &self,
+        wanted: &BTreeSet<&[Value]>,
+        stored: &[u8],
+        environment: &dyn Environment,
+    ) -> Result<Option<Vec<Value>>> {
+        let mut row = Row::decode(&self.child, stored, environment.context().names)?;
+        let key = self.as_parent(&project(&self.child, &row, &self.key().columns), environment);
+        let Some(key) = key.filter(|key| wanted.contains(&key[..])) else { return Ok(None) };
+        row.extend(key);
+        Ok(Some(row))
+    }
+
+    async fn find_children(
         &self,
         wanted: &[&[Value]],
         limit: usize,
@@ -128,10 +209,7 @@ impl Reference {
                 };
                 for row in rows {
                     let row = row.ok_or_else(|| Error::corrupt(format!("index \"{}\"", index.name)))?;
-                    let mut row = Row::decode(table, &row, names)?;
-                    let key = self.as_parent(&project(table, &row, &self.key().columns), environment);
-                    let Some(key) = key.filter(|key| wanted.contains(&key[..])) else { continue };
-                    row.extend(key);
+                    let Some(row) = self.as_child_of(&wanted, &row, environment)? else { continue };
                     children.push(row)?;
                     if children.len() >= limit as u64 {
                         return Ok(());

@@ -97,7 +97,8 @@ impl Printer<'_> {
                     if *all { " All" } else { "" }
                 )
             }
-            Operator::Claim { .. } => "Claim".to_owned(),
+            Operator::Lock(lock) if lock.is_explicit() => "Lock Rows".to_owned(),
+            Operator::Lock(_) => return None,
             Operator::Write { write, .. } => match &write.kind {
                 WriteKind::Insert { values, .. } => format!("Insert {}", self.inserted(write, values)),
                 WriteKind::Update { .. } => format!("Update {}", quote_identifier(&write.table.name)),

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use sql_catalog::{ColumnId, Index, KeyColumn, Table};
+use sql_catalog::{ColumnId, IfLocked, Index, KeyColumn, Table};
 use sql_types::{Scalar, Type};
 
 use super::conditions::rejects_null;
 use super::constraint::{self, Column, Found, all};
 use super::walk::Vars;
 use super::{Built, Planner, Want};
-use sql_ir::{Comparison, Constraint, Expr, Operator, Scan, Var};
+use sql_ir::{Comparison, Constraint, Expr, LockedTable, Locking, Operator, Scan, Var};
 
 /// The number of rows that every table is taken to have.
 pub(super) const TABLE_ROWS: f64 = 10_000.0;
@@ -232,13 +232,16 @@ impl Planner {
         &mut self,
         table: &Arc<Table>,
         columns: &[(ColumnId, Var)],
-        for_update: bool,
+        locking: Option<Locking>,
         conditions: Vec<Expr>,
         want: &Want,
     ) -> Built {
         let access = Source::new(self, table, columns).access(&conditions.iter().collect::<Vec<_>>(), want);
-        let key = (for_update || matches!(access, Access::Union(_))).then(|| self.new_var("key"));
-        self.unclaimed.extend(key.filter(|_| for_update));
+        let key = (locking.is_some() || matches!(access, Access::Union(_))).then(|| self.new_var("key"));
+        if let Some((locking, key)) = locking.zip(key) {
+            let (columns, vars) = columns.iter().copied().unzip();
+            self.unlocked.push(LockedTable { table: table.clone(), locking, key, columns, vars });
+        }
         let scan = |path: Path| {
             Operator::Scan(Box::new(Scan {
                 table: table.clone(),
@@ -250,6 +253,7 @@ impl Planner {
                 columns: columns.iter().map(|(id, _)| *id).collect(),
                 vars: columns.iter().map(|(_, var)| *var).collect(),
                 key,
+                is_skimming: locking.is_some_and(|locking| locking.if_locked == IfLocked::Skip),
             }))
         };
         let ordered = access.is_ordered();

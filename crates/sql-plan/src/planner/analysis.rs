@@ -4,7 +4,7 @@ use sql_functions::Volatility;
 use sql_types::{Result, bail};
 
 use super::walk::{Vars, own_vars};
-use sql_ir::{Comparison, Expr, Relation, Statement, Subquery, SubqueryId};
+use sql_ir::{Comparison, Expr, Locking, Relation, Statement, Subquery, SubqueryId};
 
 /// How deep operators may nest, counting through subqueries and `WITH` queries. They are planned and run by recursion.
 pub(super) const MAX_DEPTH: usize = 300;
@@ -145,7 +145,9 @@ impl Analysis {
         summary.defined.extend(own_vars(relation));
         match relation {
             Relation::Cte { id, .. } => summary.add_nested(self.cte(id.0)),
-            Relation::Write(_) => summary.volatile = true,
+            Relation::Write(_) | Relation::Table { locking: Some(Locking { is_explicit: true, .. }), .. } => {
+                summary.volatile = true
+            }
             _ => {}
         }
         let (inputs, exprs) = relation.parts();

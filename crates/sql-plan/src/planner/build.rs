@@ -29,8 +29,8 @@ impl Planner {
 
     fn choose(&mut self, relation: Relation, conditions: Vec<Expr>, want: &Want) -> Result<Built> {
         match relation {
-            Relation::Table { table, columns, for_update } => {
-                return Ok(self.table(&table, &columns, for_update, conditions, want));
+            Relation::Table { table, columns, locking } => {
+                return Ok(self.table(&table, &columns, locking, conditions, want));
             }
             Relation::System { table, columns } => {
                 let key = self.system_key(table, &columns, &conditions.iter().collect::<Vec<_>>());
@@ -55,7 +55,8 @@ impl Planner {
                 let by_partition =
                     |value: &Expr| SortKey { value: value.clone(), direction: Direction::default() };
                 let keys = partition.iter().map(by_partition).chain(order.iter().cloned()).collect();
-                let input = Box::new(self.sort(*input, keys, below, &Want::default())?.operator);
+                let input =
+                    Box::new(self.locking(Relation::Sort { input, keys }, below, &Want::default())?.operator);
                 let order = order.into_iter().map(|key| key.value).collect();
                 Ok(Operator::Window { input, ranking, partition, order, result }.into())
             }
@@ -78,7 +79,7 @@ impl Planner {
                 let arm = |planner: &mut Self, (input, values): (Relation, Vec<Expr>)| {
                     let columns = columns.iter().copied().zip(values).collect();
                     let arm = Relation::Project { input: Box::new(input), columns };
-                    planner.claiming(arm, Vec::new(), &Want::default()).map(|built| built.operator)
+                    planner.locking(arm, Vec::new(), &Want::default()).map(|built| built.operator)
                 };
                 let [first, step] = *inputs;
                 let inputs =
@@ -87,7 +88,7 @@ impl Planner {
             }
             Relation::Write(write) => {
                 let Write { table, input, kind, result, kept } = *write;
-                let input = self.claiming(input, Vec::new(), &Want::default())?.operator;
+                let input = self.locking(input, Vec::new(), &Want::default())?.operator;
                 let write = Box::new(Write { table, input, kind, result, kept });
                 Operator::Write { write, counts: !self.in_cte, returns: true }
             }
@@ -116,7 +117,7 @@ impl Planner {
         conditions: Vec<Expr>,
         want: &Want,
     ) -> Result<Built> {
-        let Built { operator, ordered } = self.build(input, conditions, &want.loosely())?;
+        let Built { operator, ordered } = self.locking(input, conditions, &want.loosely())?;
         Ok(Built {
             operator: Operator::Distinct { input: Box::new(operator), keys, columns: Vec::new() },
             ordered,
@@ -171,10 +172,10 @@ impl Planner {
     }
 
     fn limit(&mut self, input: Relation, limit: Option<Expr>, offset: Option<Expr>) -> Result<Operator> {
-        let (total, earlier) = (self.new_var("limit"), self.unclaimed.len());
+        let total = self.new_var("limit");
         let want = Want { limit: limit.as_ref().map(|_| total), limit_is_exact: true, ..Want::default() };
-        let input = Box::new(self.build(input, Vec::new(), &want)?.operator);
-        Ok(self.claim(Operator::Limit { input, limit, offset, total }, earlier))
+        let input = Box::new(self.locking(input, Vec::new(), &want)?.operator);
+        Ok(Operator::Limit { input, limit, offset, total })
     }
 
     fn set(
@@ -193,7 +194,7 @@ impl Planner {
         for (input, values) in *inputs {
             let columns = columns.iter().copied().zip(values).collect();
             let arm = Relation::Project { input: Box::new(input), columns };
-            arms.push(self.claiming(arm, below.clone(), &Want::default())?.operator);
+            arms.push(self.locking(arm, below.clone(), &Want::default())?.operator);
         }
         let result = match operator {
             SetOperator::Union if all => Operator::Append(arms),
@@ -207,27 +208,6 @@ impl Planner {
             }
         };
         Ok(self.filter(result, above))
-    }
-
-    /// Like [`Planner::build`], and claims the rows that come from tables with `FOR UPDATE`.
-    pub(super) fn claiming(
-        &mut self,
-        relation: Relation,
-        conditions: Vec<Expr>,
-        want: &Want,
-    ) -> Result<Built> {
-        let earlier = self.unclaimed.len();
-        let Built { operator, ordered } = self.build(relation, conditions, want)?;
-        Ok(Built { operator: self.claim(operator, earlier), ordered })
-    }
-
-    fn claim(&mut self, input: Operator, earlier: usize) -> Operator {
-        let keys = self.unclaimed.split_off(earlier);
-        if keys.is_empty() {
-            input
-        } else {
-            Operator::Claim { input: Box::new(input), keys, columns: Vec::new() }
-        }
     }
 
     /// Returns whether a relation would do the same work each time that it runs. The members of a join decide for
@@ -290,6 +270,7 @@ fn forget_limit(operator: &mut Operator, limit: Option<Var>) {
         | Operator::Project { input, .. }
         | Operator::Distinct { input, .. }
         | Operator::Join { left: input, .. } => forget_limit(input, limit),
+        Operator::Lock(lock) => forget_limit(&mut lock.input, limit),
         _ => {}
     }
 }

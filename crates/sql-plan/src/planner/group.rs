@@ -38,9 +38,7 @@ impl Planner {
                     ends.into_iter().map(|end| Ok(self.build(end, Vec::new(), &Want::default())?.operator));
                 Operator::Append(ends.collect::<Result<_>>()?).into()
             }
-            None => {
-                self.claiming(input, conditions, &Want { order, order_is_optional, ..Want::default() })?
-            }
+            None => self.locking(input, conditions, &Want { order, order_is_optional, ..Want::default() })?,
         };
         let operator =
             Operator::Group(Box::new(Group { input, keys, columns, aggregates, streams: ordered }));
@@ -54,7 +52,7 @@ impl Planner {
         conditions: &[Expr],
         aggregates: &[Aggregate],
     ) -> Option<Vec<Relation>> {
-        if !matches!(input, Relation::Table { for_update: false, .. })
+        if !matches!(input, Relation::Table { locking: None, .. })
             || aggregates.is_empty()
             || conditions.iter().any(|condition| self.analysis.is_volatile(condition))
         {

@@ -13,6 +13,7 @@ mod estimate;
 mod fold;
 mod group;
 mod join;
+mod locking;
 mod membership;
 mod modifier;
 mod prune;
@@ -26,7 +27,10 @@ use sql_types::{Result, Type, Value};
 use self::analysis::Analysis;
 use self::prune::{Pruner, Usage};
 use self::walk::Vars;
-use sql_ir::{CteId, Expr, Operator, Plan, Relation, SortKey, Statement, Subplan, Subquery, SubqueryId, Var};
+use sql_ir::{
+    CteId, Expr, LockedTable, Operator, Plan, Relation, SortKey, Statement, Subplan, Subquery, SubqueryId,
+    Var,
+};
 
 /// Plans a statement. Like PostgreSQL, it evaluates immutable constant expressions, and fails if one does.
 pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<Plan> {
@@ -40,7 +44,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
         vars,
         subqueries: subqueries.into_iter().map(Some).collect(),
         cte_columns: Vec::new(),
-        unclaimed: Vec::new(),
+        unlocked: Vec::new(),
         caches: 0,
         repeated: false,
         in_cte: false,
@@ -51,7 +55,7 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
     let mut ctes: Vec<_> =
         ctes.into_iter().map(|(input, values)| Some(planner.with_columns(input, values))).collect();
 
-    let mut root = planner.claiming(root, Vec::new(), &Want::default())?.operator;
+    let mut root = planner.locking(root, Vec::new(), &Want::default())?.operator;
     if let Operator::Write { returns, .. } = &mut root {
         *returns = outputs.is_some();
     }
@@ -82,8 +86,9 @@ pub fn plan(mut statement: Statement, environment: &dyn Environment) -> Result<P
         plans[position] = Some(subplan);
     }
     let size = usage.size + planner.vars.iter().map(|name| size_of::<String>() + name.len()).sum::<usize>();
-    let Usage { waits, claims, modifies, .. } = usage;
-    Ok(Plan { vars: planner.vars, caches: planner.caches, waits, claims, modifies, size, ..plan })
+    let Usage { waits, locks, modifies, tables, .. } = usage;
+    let tables = tables.into_iter().collect();
+    Ok(Plan { vars: planner.vars, caches: planner.caches, waits, locks, tables, modifies, size, ..plan })
 }
 
 struct Planner {
@@ -94,8 +99,8 @@ struct Planner {
     subqueries: Vec<Option<Relation>>,
     /// The variables that each `WITH` query sets, and from which its readers copy.
     cte_columns: Vec<Vec<Expr>>,
-    /// The keys of the tables with `FOR UPDATE` that have been planned, and that no operator claims yet.
-    unclaimed: Vec<Var>,
+    /// The tables that have been planned, and whose rows an operator above them has yet to lock.
+    unlocked: Vec<LockedTable>,
     caches: usize,
     /// Whether what is being planned runs many times, with different values of outer variables.
     repeated: bool,
@@ -157,7 +162,7 @@ impl Planner {
     fn cte(&mut self, id: usize, relation: Relation, modifies: bool) -> Result<Subplan> {
         let depends: Vec<_> = self.analysis.cte(id).free.iter().copied().collect();
         (self.repeated, self.in_cte) = (!depends.is_empty(), true);
-        let rows = self.claiming(relation, Vec::new(), &Want::default())?.operator;
+        let rows = self.locking(relation, Vec::new(), &Want::default())?.operator;
         Ok(Subplan {
             root: self.materialize(rows, &Vars::new(), Vec::new(), depends, false),
             has_members: false,
@@ -176,7 +181,7 @@ impl Planner {
         // The members of an `IN` are kept as a set anyway.
         let is_cached = summary.free.is_empty() && (!has_members || summary.volatile);
         self.repeated = !summary.free.is_empty();
-        let mut root = self.claiming(relation, Vec::new(), &Want::default())?.operator;
+        let mut root = self.locking(relation, Vec::new(), &Want::default())?.operator;
         if is_cached {
             root = self.materialize(root, &Vars::new(), Vec::new(), Vec::new(), false);
         }

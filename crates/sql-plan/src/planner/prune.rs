@@ -4,11 +4,14 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use sql_types::{Error, Result};
+use sql_catalog::TableMode;
+use sql_types::{Error, Oid, Result};
 
 use super::analysis::Analysis;
 use super::walk::Vars;
-use sql_ir::{Constraint, CteId, Expr, FullJoin, Group, Operator, Scan, SubqueryId, Var, WriteKind};
+use sql_ir::{
+    Constraint, CteId, Expr, FullJoin, Group, Lock, Operator, Recheck, Scan, SubqueryId, Var, WriteKind,
+};
 
 /// What has been found in the operators so far.
 #[derive(Default)]
@@ -19,7 +22,9 @@ pub(super) struct Usage {
     /// Likewise, the `WITH` queries.
     pub ctes: Vec<CteId>,
     pub waits: bool,
-    pub claims: bool,
+    pub locks: bool,
+    /// The strongest mode in which each table is used.
+    pub tables: BTreeMap<Oid, TableMode>,
     pub modifies: bool,
     /// Roughly the bytes of memory that it all takes.
     pub size: usize,
@@ -144,11 +149,9 @@ impl Pruner<'_> {
                 self.usage.vars.extend(&*columns);
                 return inputs.iter_mut().try_for_each(|input| self.operator(input));
             }
-            Operator::Claim { input, keys, columns } => {
-                *columns = self.used_of(input);
-                self.usage.vars.extend(&*keys);
-                self.usage.claims = true;
-                input
+            Operator::Lock(lock) => {
+                self.lock(lock);
+                &mut lock.input
             }
             Operator::Write { write, .. } => {
                 write.kept = self.used_of(&write.input);
@@ -157,13 +160,41 @@ impl Pruner<'_> {
                     self.usage.vars.extend(old);
                 }
                 self.usage.modifies = true;
+                self.table(write.table.id, TableMode::RowExclusive);
                 &mut write.input
             }
         };
         self.operator(input)
     }
 
+    fn table(&mut self, table: Oid, mode: TableMode) {
+        let strongest = self.usage.tables.entry(table).or_insert(mode);
+        *strongest = mode.max(*strongest);
+    }
+
+    fn lock(&mut self, lock: &mut Lock) {
+        self.usage.locks |= lock.is_explicit();
+        for steps in lock.recheck.iter_mut() {
+            for step in mem::take(steps).into_iter().rev() {
+                match &step {
+                    Recheck::Compute(var, _) if !self.is_used(*var) => continue,
+                    Recheck::Test(expr) | Recheck::Compute(_, expr) => self.exprs([expr]),
+                }
+                steps.push(step);
+            }
+            steps.reverse();
+        }
+        for table in &mut lock.tables {
+            let columns = table.columns.iter().zip(&table.vars).filter(|(_, var)| self.is_used(**var));
+            (table.columns, table.vars) = columns.map(|(column, var)| (*column, *var)).unzip();
+            self.usage.vars.insert(table.key);
+            self.table(table.table.id, TableMode::RowShare);
+        }
+        lock.columns = self.used_of(&lock.input);
+    }
+
     fn scan(&mut self, scan: &mut Scan) {
+        self.table(scan.table.id, TableMode::AccessShare);
         let columns = scan.columns.iter().zip(&scan.vars).filter(|(_, var)| self.is_used(**var));
         (scan.columns, scan.vars) = columns.map(|(column, var)| (*column, *var)).unzip();
         self.exprs(&scan.equal);

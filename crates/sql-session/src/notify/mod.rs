@@ -62,10 +62,10 @@ impl Session {
         lock(&self.identity.outbox).undo(kept, &self.gateway.listeners);
     }
 
-    /// Forgets them all for a replay, which may have other ones.
+    /// Forgets those since the last checkpoint for a replay, which may have other ones.
     pub(crate) fn rewind_notifications(&self) {
         if !planted(Mutant::ReplayKeepsNotifications) {
-            self.undo_notifications(0);
+            self.undo_notifications(self.final_notifications);
         }
     }
 

@@ -3,6 +3,7 @@
 //! Each request becomes one or more *steps*. A transaction logs its steps, and after a conflict it returns to the state
 //! at its start and runs them again.
 
+mod checkpoint;
 mod copy_in;
 mod extended;
 mod load;
@@ -18,12 +19,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, Vector};
 use sql_catalog::SearchPath;
 use sql_exec::Runtime;
+use sql_functions::Signal;
 use sql_spill::Workspace;
 use sql_system::Namespace;
-use sql_txn::{Temporaries, Transaction};
+use sql_txn::{Locker, Temporaries, Transaction};
 use sql_types::datetime::Timestamp;
 use sql_types::{Error, Notice, Oid, Result, Severity, SqlState, bail, error};
 use sql_wire::{Kind, Request, Response, TransactionStatus};
@@ -48,11 +50,11 @@ use crate::{Client, Gateway, Login, activity, lock, role};
 
 pub(crate) type Portals = BTreeMap<String, Box<Portal>>;
 
-/// What a replay returns to, apart from the portals. Clones are cheap between transactions.
+/// What a replay returns to, apart from the portals. Clones are cheap.
 #[derive(Clone)]
 pub(crate) struct State {
     pub block: Block,
-    pub savepoints: Vec<Savepoint>,
+    pub savepoints: Vector<Savepoint>,
     pub settings: Settings,
     pub prepared: OrdMap<String, Arc<Prepared>>,
     pub sequences: SequenceValues,
@@ -81,6 +83,13 @@ pub struct Session {
     transaction: Option<Transaction>,
     /// Whether a conflict has ended the transaction, although the client has not rolled it back yet.
     is_doomed: bool,
+    /// Whether the present step has yet to tell the transaction that a statement begins.
+    begins_statement: bool,
+    /// Whether a statement has run since the last checkpoint, and whether the present step has confirmed its results.
+    has_run: bool,
+    is_confirmed: bool,
+    /// How many things the transaction had done about notifications at that checkpoint.
+    pub(crate) final_notifications: usize,
     /// When the request of the present step arrived.
     pub(crate) statement_time: Timestamp,
     /// The text that the position of an error refers to, and where the statement starts in it.
@@ -108,7 +117,11 @@ impl Session {
             .for_each(|(name, value)| output.push(Response::ParameterStatus { name, value }));
         output.push(Response::ReadyForQuery(TransactionStatus::Idle));
         output.settle();
+        let terminated = client.clone();
         let identity = Arc::new(Identity {
+            locker: Locker::new(&gateway.database, login.process_id.cast_unsigned(), move || {
+                terminated.signal(Signal::Terminate)
+            }),
             activity: Mutex::new(activity::new(&login, settings.get("application_name")?.1, client.now())),
             outbox: Mutex::new(Outbox::new(&login, &budget)),
             login,
@@ -122,7 +135,7 @@ impl Session {
         });
         let state = State {
             block: Block::None,
-            savepoints: Vec::new(),
+            savepoints: Vector::new(),
             reported: settings.current.clone(),
             settings,
             prepared: OrdMap::new(),
@@ -147,6 +160,10 @@ impl Session {
             output,
             transaction: None,
             is_doomed: false,
+            begins_statement: false,
+            has_run: false,
+            is_confirmed: false,
+            final_notifications: 0,
             queue: VecDeque::new(),
             receiving: None,
             fallback: None,
@@ -240,6 +257,9 @@ impl Session {
     pub async fn close(mut self) {
         self.roll_back();
         self.portals.clear();
+        self.identity.locker.unlock_all_for_session();
+        self.identity.locker.show_counts(true);
+        self.identity.locker.settle().await;
         // If this fails, or if the session is simply dropped, the gateway does it later.
         let _ = self.temporaries.clone().discard().await;
     }
@@ -250,7 +270,8 @@ impl Session {
             return Err(sql_txn::conflict());
         }
         Ok(self.transaction.get_or_insert_with(|| {
-            self.temporaries.begin(&self.identity.budget, Some(self.identity.clone()))
+            let transaction = self.temporaries.begin(&self.identity.budget, Some(self.identity.clone()));
+            transaction.with_locker(&self.identity.locker).with_rules(self.state.settings.current.rules)
         }))
     }
 
@@ -260,7 +281,7 @@ impl Session {
 
     /// Lets a statement whose time grows with a table run for long, unless the client has chosen a timeout.
     pub(crate) fn lift_default_timeout(&self) {
-        if self.state.settings.current.has_default_timeout() {
+        if self.state.settings.current.has_default_timeout {
             self.identity.client.lift_timeout();
         }
     }
@@ -281,6 +302,10 @@ impl Session {
     }
 
     pub(crate) fn scope(&mut self) -> Result<Scope> {
+        if std::mem::take(&mut self.begins_statement) {
+            let rules = self.state.settings.current.rules;
+            self.transaction()?.begin_statement(rules);
+        }
         self.adapt_temporaries()?;
         let catalog = self.transaction.as_ref().ok_or_else(sql_txn::conflict)?.catalog();
         let values = &self.state.settings.current;
@@ -311,6 +336,8 @@ impl Session {
             statement_time: self.statement_time,
             cursor_budget: None,
             activity: Default::default(),
+            locks: Default::default(),
+            notices: Default::default(),
         })
     }
 
@@ -324,6 +351,7 @@ impl Session {
 
     /// Takes over what a statement has done to the settings.
     pub(crate) fn leave(&mut self, scope: Scope) {
+        self.output.push_notices(&scope.notices);
         self.state.settings = scope.settings.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
     }
 

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use sql_types::{Error, Result};
 
+use super::checkpoint::carry_over;
 use super::log::held_cursors;
 use super::step::Step;
 use super::{Portals, Session, State};
@@ -26,22 +27,25 @@ pub(super) struct Fallback {
 impl Session {
     /// Begins the next attempt, and queues the steps of the transaction. `step` has met the conflict.
     pub(super) async fn start_over(&mut self, step: &Step) -> Result<()> {
-        let transaction = self.transaction.as_mut().filter(|transaction| transaction.may_start_over());
+        let may_start_over = self.may_start_over();
+        let transaction = self.transaction.as_mut().filter(|_| may_start_over);
         let (Some(transaction), Some((state, portals))) = (transaction, &self.log.start) else {
             return Err(sql_txn::conflict());
         };
         loop {
             self.identity.client.yield_now().await;
             match transaction.start_over().await {
-                Err(error) if error.state.is_conflict() => {}
+                Err(error) if error.state.is_conflict() && transaction.may_start_over() => {}
                 result => break result?,
             }
         }
         self.identity.client.note(Event::Replay);
         self.receiving = None;
+        self.identity.locker.rewind_counts();
         self.rewind_notifications();
         let state = std::mem::replace(&mut self.state, state.clone());
-        let portals = std::mem::replace(&mut self.portals, held_cursors(portals));
+        let mut portals = std::mem::replace(&mut self.portals, held_cursors(portals));
+        carry_over(&mut portals, &mut self.portals);
         if self.output.replay() == Replay::Done {
             // An earlier replay of this step has caught up, and the client may have received more since.
             self.fallback = None;
@@ -81,7 +85,9 @@ impl Session {
     /// Returns to where the client is, and fails the step that met the conflict.
     pub(super) fn give_up(&mut self, error: &Error) {
         let Some(fallback) = self.fallback.take() else { return };
-        let Fallback { state, portals, unsent, step, queue } = *fallback;
+        let Fallback { state, mut portals, unsent, step, queue } = *fallback;
+        carry_over(&mut self.portals, &mut portals);
+        self.identity.locker.restore_counts();
         (self.state, self.portals, self.queue) = (state, portals, queue);
         self.output.restore(&unsent);
         self.doom();
@@ -98,9 +104,7 @@ impl Session {
     pub(super) fn forget_transaction(&mut self) {
         if self.output.replay() == Replay::Done {
             self.is_doomed = false;
-            self.log.clear();
-            self.output.settle();
-            lock(&self.identity.inputs).advance();
+            self.make_final();
         }
     }
 }

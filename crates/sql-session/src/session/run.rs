@@ -5,6 +5,7 @@ use std::sync::Arc;
 use sql_exec::Execution;
 use sql_functions::Environment;
 use sql_spill::Position;
+use sql_txn::Isolation;
 use sql_types::{Result, Value, bail, error};
 use sql_wire::{Column, Formats};
 
@@ -54,6 +55,8 @@ impl Session {
         may_assume: bool,
         is_simple: bool,
     ) -> Result<Started> {
+        self.has_run = true;
+        portal.touch();
         match &portal.progress {
             Progress::Waiting(Command::Empty, ..) => return Ok(Started::Empty),
             Progress::Waiting(command, ..) if command.ends_failure() => {}
@@ -159,7 +162,11 @@ impl Session {
         else {
             bail!(OBJECT_NOT_IN_PREREQUISITE_STATE, "portal cannot be run");
         };
+        portal.touch();
         let mut scope = self.scope()?;
+        // A statement that may have to start over sends nothing until it has all its locks.
+        let holds_back = matches!(&source, Source::Running(execution) if execution.writes())
+            && scope.values.rules.isolation < Isolation::Serializable;
         if limit < u64::MAX {
             portal.cursor_memory.get_or_insert_with(|| CursorMemory::new(&self.identity));
         }
@@ -177,11 +184,16 @@ impl Session {
                 Source::Exhausted => None,
             };
             let Some(row) = row else { break };
+            output.push_notices(&scope.notices);
             if let Some((columns, formats)) = layout {
                 output.row(row, columns, formats, scope.context())?;
             }
             rows += 1;
-            self.after_row(rows).await?;
+            if holds_back && self.output.is_full() {
+                self.output.set_aside(|| self.identity.workspace())?;
+            } else {
+                self.after_row(rows).await?;
+            }
         }
         self.leave(scope);
         if let (None, Source::Running(execution)) = (&portal.columns, &source) {

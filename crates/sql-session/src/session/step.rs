@@ -105,16 +105,30 @@ impl Session {
                 Box::pin(self.recover(step, error)).await?;
             }
             self.check_replay();
+            let is_replaying = self.queue.front().is_some_and(|step| step.is_repeated);
             // A replay begins from an idle state, but has to keep the random numbers and clock readings of its transaction.
-            if self.is_idle() && !self.queue.front().is_some_and(|step| step.is_repeated) {
+            if self.is_idle() && !is_replaying {
                 self.forget_transaction();
+            } else if !is_replaying {
+                self.identity.locker.show_counts(false);
+                self.take_checkpoint();
             }
+            self.settle_locks().await;
         }
         self.transaction.iter_mut().for_each(Transaction::release_locks);
+        self.settle_locks().await;
         Ok(())
     }
 
+    /// Others must be able to take the locks that the session has given up, once its client hears of that.
+    async fn settle_locks(&self) {
+        if self.identity.locker.has_releases() {
+            Box::pin(self.identity.locker.settle()).await;
+        }
+    }
+
     async fn run_step(&mut self, step: &Step) -> Result<()> {
+        self.is_confirmed = false;
         if let Action::Ready { is_sync } = step.action {
             self.ready(is_sync);
             return Ok(());
@@ -123,11 +137,12 @@ impl Session {
             return Ok(());
         }
         (self.statement_time, self.source) = (step.time, None);
+        self.begins_statement = matches!(step.action, Action::Request { .. } | Action::Statement { .. });
         let identity = self.identity.clone();
         // The time of a statement includes all that is repeated for it.
         if !step.is_repeated {
             identity.client.start_statement(self.state.settings.current.statement_timeout);
-            identity.has_default_timeout.store(self.state.settings.current.has_default_timeout(), Relaxed);
+            identity.has_default_timeout.store(self.state.settings.current.has_default_timeout, Relaxed);
         }
         let mut result = interruptible(&*identity.client, self.perform(step)).await;
         let unused = self.transaction.as_mut().and_then(Transaction::end_statement);
@@ -181,7 +196,7 @@ impl Session {
         let values = match self.state.block {
             // For the client, the settings have already been rolled back.
             Block::Failed => {
-                self.state.settings.rolled_back(self.state.savepoints.last().map(|last| &last.settings))
+                self.state.settings.rolled_back(self.state.savepoints.back().map(|last| &last.settings))
             }
             _ => &self.state.settings.current,
         };
@@ -209,7 +224,8 @@ impl Session {
         let client = self.identity.client.clone();
         // The error may be due to a catalog that is out of date, or to an assumption. A cancellation never is, and a
         // replay would run without it.
-        if !error.state.is_conflict() && !is_interrupt(&error) {
+        let has_waited = [SqlState::LOCK_NOT_AVAILABLE, SqlState::DEADLOCK_DETECTED].contains(&error.state);
+        if !error.state.is_conflict() && !is_interrupt(&error) && !has_waited {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
         if error.state.is_conflict() && self.output.replay() != Replay::Diverged {
@@ -218,7 +234,9 @@ impl Session {
                 Err(failure) if failure.state.is_conflict() => {}
                 Err(failure) => error = failure,
             }
-            self.doom();
+            if !self.transaction.as_ref().is_some_and(Transaction::survives_conflict) {
+                self.doom();
+            }
         }
         if is_fatal(&error) {
             return Err(error);
@@ -227,7 +245,7 @@ impl Session {
             Replay::Behind(_) if self.is_doomed || error.state == SqlState::QUERY_CANCELED => {
                 self.give_up(&error)
             }
-            _ if error.state == SqlState::QUERY_CANCELED => {
+            Replay::Done | Replay::Diverged if has_waited || error.state == SqlState::QUERY_CANCELED => {
                 // After `ROLLBACK TO`, a replay would run the statement again, and nothing would stop it.
                 self.log.abandon();
                 self.fail(&step, &error);
@@ -237,8 +255,26 @@ impl Session {
         Ok(())
     }
 
+    /// Returns the error for a client whose database runs all transactions as SERIALIZABLE, if that differs. Its programs
+    /// retry `40001`, and may not know `40P01`.
+    fn adapt_to_floor(&self, error: &Error) -> Option<Error> {
+        let values = &self.state.settings.current;
+        let mut adapted = Some(error).filter(|_| !values.rules.has_weak_neighbours)?.clone();
+        if adapted.state == SqlState::DEADLOCK_DETECTED {
+            adapted.state = SqlState::SERIALIZATION_FAILURE;
+        } else if adapted.state.is_conflict() && values.is_level_raised {
+            adapted = adapted.with_hint(
+                "Run the transaction again. This database runs every transaction as SERIALIZABLE. For PostgreSQL's levels, \
+                 use ALTER DATABASE … SET kv.minimum_isolation = 'read committed'.",
+            );
+        }
+        Some(adapted)
+    }
+
     /// Sends the error of a step, and fails the transaction.
     pub(super) fn fail(&mut self, step: &Step, error: &Error) {
+        let adapted = self.adapt_to_floor(error);
+        let error = adapted.as_ref().unwrap_or(error);
         let position = error
             .position
             .zip(self.source.take())

@@ -49,10 +49,11 @@ pub(crate) struct Ending {
 impl Session {
     /// Fails with a conflict unless the responses until now may be sent.
     pub(crate) async fn confirm(&mut self) -> Result<()> {
-        match &mut self.transaction {
-            Some(transaction) => transaction.confirm().await,
-            None => Ok(()),
+        if let Some(transaction) = &mut self.transaction {
+            transaction.confirm().await?;
         }
+        self.is_confirmed = true;
+        Ok(())
     }
 
     /// Ends a batch of requests, whose last statement has this tag. Outside a block, that ends the transaction too.
@@ -68,7 +69,7 @@ impl Session {
     /// Does what must precede a commit, and can still be interrupted.
     pub(crate) async fn prepare_commit(&mut self, tag: Option<Tag>, chains: bool) -> Result<Ending> {
         // A commit that fails ends the block too.
-        self.state.block = Block::None;
+        (self.state.block, self.begins_statement) = (Block::None, false);
         if self.is_doomed {
             return Err(sql_txn::conflict());
         }
@@ -149,7 +150,7 @@ impl Session {
         self.undo_notifications(0);
         let state = &mut self.state;
         (state.block, state.began, state.has_queried, state.has_written) = (Block::None, None, false, false);
-        state.savepoints = Vec::new();
+        state.savepoints.clear();
     }
 
     /// Fails the transaction after an error.
@@ -158,17 +159,24 @@ impl Session {
             return self.roll_back();
         }
         self.state.block = Block::Failed;
-        if self.state.savepoints.is_empty() {
-            // Nothing can save it, so its claims and its memory need not wait for the client.
-            self.doom();
+        match (self.state.savepoints.back(), &mut self.transaction) {
+            (Some(savepoint), Some(transaction)) => transaction.unlock_after(savepoint.mark),
+            (Some(_), None) => {}
+            // Nothing can save it, so its locks and its memory need not wait for the client.
+            (None, _) => self.doom(),
         }
     }
 
     /// Undoes what has happened since the last savepoint.
     pub(crate) fn roll_back_to_savepoint(&mut self) {
-        let Some(savepoint) = self.state.savepoints.last() else { return };
+        let Some(savepoint) = self.state.savepoints.back() else { return };
         if let Some(transaction) = &mut self.transaction {
             transaction.roll_back_to(savepoint.mark);
+            transaction.unlock_after(savepoint.mark);
+            // This may have undone more than a return to the checkpoint would.
+            if transaction.survives_conflict() {
+                self.log.abandon();
+            }
         }
         self.undo_notifications(savepoint.notifications);
         self.state.settings.restore(savepoint.settings.clone());

@@ -7,7 +7,8 @@ use super::{MODES, Settings};
 
 /// Where the built-in defaults of all other databases differ from those of the default database, which the definitions
 /// have. These are PostgreSQL's values, and the default database keeps what programs have come to rely on.
-const OTHER_DATABASES: &[(&str, &str)] = &[("statement_timeout", "0")];
+const OTHER_DATABASES: &[(&str, &str)] =
+    &[("kv.minimum_isolation", "read committed"), ("statement_timeout", "0")];
 
 /// Returns the names and values that replace the defaults of the definitions, in the order in which they apply.
 pub(super) fn defaults(database: &Database) -> impl Iterator<Item = (&str, &str)> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use imbl::OrdMap;
 use sql_catalog::{Database, SearchPath};
 use sql_functions::Setting;
+use sql_txn::{Isolation, Rules};
 use sql_types::datetime::{self, TimeZone};
 use sql_types::{Budget, Error, Reservation, Result, Severity, bail, error};
 
@@ -45,7 +46,12 @@ pub(crate) struct Values {
     pub extra_float_digits: i32,
     pub has_iso_intervals: bool,
     pub is_read_only: bool,
+    pub rules: Rules,
+    /// Whether the floor of the database has raised the level in `rules`.
+    pub is_level_raised: bool,
     pub statement_timeout: Option<Duration>,
+    /// Whether that is as the default database has it.
+    pub has_default_timeout: bool,
     pub idle_timeout: Option<Duration>,
     pub idle_in_transaction_timeout: Option<Duration>,
 }
@@ -72,7 +78,13 @@ impl Values {
                 self.has_iso_intervals = text == "iso_8601"
             }
             "IntervalStyle" => return Err(Error::unsupported(format!("setting {name} to \"{text}\""))),
-            "statement_timeout" => self.statement_timeout = timeout(),
+            "statement_timeout" => {
+                self.statement_timeout = timeout();
+                self.has_default_timeout =
+                    definitions::find(name).is_some_and(|definition| definition.default == text);
+            }
+            "lock_timeout" => self.rules.timeouts.lock = timeout(),
+            "deadlock_timeout" => self.rules.timeouts.deadlock = timeout().unwrap_or_default(),
             "idle_session_timeout" => self.idle_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "search_path" if text.len() > PATH_BYTES => {
@@ -89,6 +101,16 @@ impl Values {
             self.search_path = Arc::new(SearchPath { schemas, temporary: None });
         }
         self.is_read_only = self.get("transaction_read_only") == Some("on");
+        if name.ends_with("isolation") {
+            let [asked, floor] =
+                ["transaction_isolation", "kv.minimum_isolation"].map(|name| match self.get(name) {
+                    Some("serializable") => Isolation::Serializable,
+                    Some("repeatable read") => Isolation::RepeatableRead,
+                    _ => Isolation::ReadCommitted,
+                });
+            (self.rules.isolation, self.is_level_raised) = (asked.max(floor), asked < floor);
+            self.rules.has_weak_neighbours = floor < Isolation::Serializable;
+        }
         Ok(())
     }
 
@@ -96,11 +118,6 @@ impl Values {
     pub fn news<'a>(&'a self, known: Option<&'a Self>) -> impl Iterator<Item = (&'static str, &'a str)> {
         let values = REPORTED.into_iter().filter_map(|name| Some((name, self.get(name)?)));
         values.filter(move |(name, value)| known.and_then(|known| known.get(name)) != Some(value))
-    }
-
-    pub fn has_default_timeout(&self) -> bool {
-        self.get("statement_timeout")
-            == definitions::find("statement_timeout").map(|definition| definition.default)
     }
 
     /// Returns whether the client wants messages of this kind.
@@ -143,7 +160,10 @@ impl Settings {
             extra_float_digits: 1,
             has_iso_intervals: false,
             is_read_only: false,
+            rules: Rules::default(),
+            is_level_raised: true,
             statement_timeout: None,
+            has_default_timeout: true,
             idle_timeout: None,
             idle_in_transaction_timeout: None,
         };
@@ -229,6 +249,7 @@ impl Settings {
         let is_same = self.current.get(&name) == Some(&text);
         let message = match name.as_str() {
             "transaction_isolation" if !is_same => "SET TRANSACTION ISOLATION LEVEL must be called",
+            "kv.minimum_isolation" if !is_same => "kv.minimum_isolation must be set",
             "transaction_read_only" if !is_same && text == "off" => "transaction read-write mode must be set",
             "transaction_deferrable" => "SET TRANSACTION [NOT] DEFERRABLE must be called",
             _ => return Ok(()),
@@ -238,12 +259,13 @@ impl Settings {
 
     /// Resets all settings but the role, and the modes of the transaction.
     pub fn reset_all(&mut self) -> Result<()> {
-        let modes = self.modes();
+        let (modes, floor) = (self.modes(), self.get("kv.minimum_isolation")?.1.to_owned());
         for values in [&mut self.current, &mut self.lasting] {
             if let Some(role) = std::mem::replace(values, self.initial.clone()).texts.get("role") {
                 Arc::make_mut(values).put("role", role.clone())?;
             }
         }
+        self.set("kv.minimum_isolation", Some(&floor), true)?;
         self.set_modes(&modes)
     }
 

@@ -34,7 +34,7 @@ impl Session {
                     notifications: self.notification_count(),
                     _memory: Arc::new(reserve(&self.identity.budget, SAVEPOINT_BYTES)?),
                 };
-                self.state.savepoints.push(savepoint);
+                self.state.savepoints.push_back(savepoint);
                 "SAVEPOINT"
             }
             Kind::TransStmtRelease => {

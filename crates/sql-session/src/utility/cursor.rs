@@ -27,7 +27,7 @@ impl Session {
         self.portals.get(name).map(|portal| &**portal).ok_or_else(|| no_cursor(name))
     }
 
-    pub(super) fn declare(
+    pub(super) async fn declare(
         &mut self,
         statement: &DeclareCursorStmt,
         parameters: Vec<Value>,
@@ -59,6 +59,7 @@ impl Session {
         let bytes = size_of::<Portal>() + planned.bytes + parameters.iter().map(Value::size).sum::<usize>();
         let (memory, scope) = (reserve(&self.identity.budget, bytes)?, self.scope()?);
         let progress = self.begin_execution(&planned, parameters, &scope)?;
+        self.transaction()?.use_tables(&planned.plan.tables).await?;
         let mut cursor = Portal::new(progress, planned.columns.clone(), memory);
         cursor.tables = tables;
         cursor.formats = Formats::All(has(BINARY));

@@ -41,6 +41,7 @@ impl Session {
                 self.check_outside_block("DISCARD ALL")?;
                 self.discard_temporary()?;
                 self.portals.clear();
+                self.identity.locker.unlock_all_for_session();
                 self.state.prepared.clear();
                 self.state.sequences = Default::default();
                 self.state.settings.reset_all()?;

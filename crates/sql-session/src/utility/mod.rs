@@ -7,6 +7,7 @@ mod copy_options;
 mod cursor;
 mod database;
 mod explain;
+mod lock;
 mod maintenance;
 mod prepare;
 mod variable;
@@ -51,11 +52,12 @@ impl Session {
             NodeEnum::CopyStmt(statement) => return self.copy(statement).await,
             NodeEnum::VariableSetStmt(statement) => self.set(statement).await?,
             NodeEnum::ConstraintsSetStmt(statement) => self.set_constraints(statement).await?,
-            NodeEnum::DeclareCursorStmt(statement) => self.declare(statement, parameters, types)?,
+            NodeEnum::DeclareCursorStmt(statement) => self.declare(statement, parameters, types).await?,
             NodeEnum::ClosePortalStmt(statement) => self.close_cursor(&statement.portalname)?,
             NodeEnum::PrepareStmt(statement) => self.prepare(statement, tree)?,
             NodeEnum::DeallocateStmt(statement) => self.deallocate(statement)?,
             NodeEnum::DiscardStmt(statement) => self.discard(statement.target())?,
+            NodeEnum::LockStmt(statement) => self.lock_tables(statement).await?,
             NodeEnum::VacuumStmt(statement) => self.vacuum(statement)?,
             // All that has been committed is durable.
             NodeEnum::CheckPointStmt(_) => "CHECKPOINT",
@@ -150,7 +152,11 @@ impl Session {
             gateway: self.gateway.database.gateway(),
             temporary_schema: &temporary_schema,
         };
+        let before = self.transaction()?.mark();
         let result = sql_schema::run(request, &mut self.runtime(&scope)?.0, &mut notices).await;
+        if let Ok(sql_schema::Outcome::Done(_)) = result {
+            self.transaction()?.lock_changed_tables(before, lock::mode_of_change(&tree.node)).await?;
+        }
         let result = match result {
             Ok(sql_schema::Outcome::NeedsJob { is_temporary }) => {
                 let job = Some(Box::new(self.new_job(tree.own_text(), is_temporary, &scope)));

@@ -2,6 +2,7 @@
 
 mod definitions;
 mod keywords;
+mod locks;
 mod notifications;
 mod objects;
 mod privileges;
@@ -16,6 +17,9 @@ use sql_types::{Error, Field, Oid, Result, Type, Value};
 pub static FUNCTIONS: &[&[Function]] = &[
     definitions::FUNCTIONS,
     keywords::FUNCTIONS,
+    locks::FUNCTIONS,
+    locks::BY_BIGINT,
+    locks::BY_PAIR,
     notifications::FUNCTIONS,
     objects::FUNCTIONS,
     privileges::FUNCTIONS,

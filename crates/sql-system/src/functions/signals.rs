@@ -21,9 +21,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Body::Asking(|call, a| Box::pin(send(call, a, Signal::Terminate))),
     )
     .volatile(),
-    // Pools call this to reset a session, which cannot have taken an advisory lock.
-    Function::scalar("pg_advisory_unlock_all", &[], Slot::Is(Type::VOID), |_, _| Ok(Value::text("")))
-        .volatile(),
 ];
 
 async fn send(call: Call<'_>, arguments: &[Value], signal: Signal) -> Result<Value> {

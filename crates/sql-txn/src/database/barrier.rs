@@ -3,8 +3,23 @@
 
 use sql_types::Result;
 
-use super::{Database, version_is, version_value};
+use super::{Database, version_changes, version_is, version_value};
 use crate::Write;
+
+impl Database {
+    /// Makes sure that the version of the catalog changes after this call has begun, though no object need change.
+    pub(crate) async fn raise_version(&self) -> Result<()> {
+        let catalog = self.catalogs().present().await?;
+        // The version of a lock identifies it, and changes when that ends.
+        while catalog.lock().is_none() && self.latest_catalog().version() == catalog.version() {
+            let next = self.catalogs().announce(catalog.version()).await?;
+            let changes = version_changes(catalog.version(), next).collect();
+            self.store().write(Write::freeing_space(vec![version_is(catalog.version())], changes)).await?;
+            self.catalogs().present().await?;
+        }
+        Ok(())
+    }
+}
 
 pub(super) async fn watch(database: &Database) {
     let mut earlier = (0, 0);

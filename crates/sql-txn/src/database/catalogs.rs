@@ -163,11 +163,23 @@ impl Catalogs {
             // The box keeps this rare case from making the future of every read larger.
             Box::pin(self.beside_probe(read, |result| moment(result).timestamp)).await?
         };
-        let Moment { timestamp, barrier } = moment(&result);
+        self.vouch(version, moment(&result));
+        Ok((result, observation))
+    }
+
+    /// Notes that a version which was picked before a fresh moment still holds then, if the barrier says so.
+    pub fn vouch(&self, version: u64, Moment { timestamp, barrier }: Moment) {
         if vouches(barrier, version) || planted(Mutant::ReadIgnoresBarrier) {
             self.saw(Observation { version, timestamp });
         }
-        Ok((result, observation))
+    }
+
+    /// Makes sure that the cached catalog has all changes up to a fresh moment.
+    pub async fn catch_up_with(&self, moment: Moment) -> Result<()> {
+        if !vouches(moment.barrier, self.cached().version()) {
+            self.present().await?;
+        }
+        Ok(())
     }
 
     async fn beside_probe<T>(

@@ -1,7 +1,5 @@
 //! Hands out the [`slots`] of groups to the commits of this gateway, and folds them once a group is quiet.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use bytes::Bytes;
 use sql_catalog::{Build, Catalog, keys, slots};
 use sql_types::{Budget, Result};
@@ -43,7 +41,7 @@ impl Slot {
         let mut first = 0;
         if state.is_contended {
             // Fibonacci hashing spreads the counters of all gateways over the slots.
-            let count = database.gateway().wrapping_add(database.0.priorities.fetch_add(1, Relaxed));
+            let count = database.unique_number();
             first = (count.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as u32;
         }
         let number = (first + state.in_use.rotate_right(first).trailing_ones()) as u8 % slots::COUNT;

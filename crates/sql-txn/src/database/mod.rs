@@ -26,12 +26,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join5;
+use futures_util::future::{join, join5};
 use futures_util::lock::Mutex as AsyncMutex;
 use sql_catalog::Catalog;
 use sql_spill::Scratch;
 use sql_types::{Budget, Error, Oid, Result};
 
+use crate::locks::{self, Locks};
 use crate::{Limits, Priority, Read, Store, Transaction, lock};
 use catalogs::Catalogs;
 pub(crate) use catalogs::{Observation, version_changes, version_is, version_value};
@@ -62,8 +63,8 @@ struct Shared {
     store: Arc<dyn Store>,
     scratch: Scratch,
     gateway: u64,
-    /// The number of priorities that were handed out.
-    priorities: AtomicU64,
+    /// How many unique numbers were handed out.
+    numbers: AtomicU64,
     catalogs: Catalogs,
     ids: AsyncMutex<Block>,
     row_ids: AsyncMutex<Block>,
@@ -72,6 +73,7 @@ struct Shared {
     gate: Gate,
     dead_gateways: Mutex<Vec<u64>>,
     owners: Owners,
+    locks: Locks,
     snapshots: Snapshots,
     /// The groups of materialized views that are in use or have lately been, by their keys.
     groups: Mutex<BTreeMap<Bytes, Group>>,
@@ -90,13 +92,14 @@ impl Database {
             store,
             scratch,
             gateway,
-            priorities: AtomicU64::default(),
+            numbers: AtomicU64::default(),
             ids: AsyncMutex::default(),
             row_ids: AsyncMutex::default(),
             sequences: Mutex::default(),
             gate: Gate::default(),
             dead_gateways: Mutex::default(),
             owners: Owners::default(),
+            locks: Locks::default(),
             snapshots: Snapshots::default(),
             groups: Mutex::default(),
             loads: Mutex::default(),
@@ -128,7 +131,7 @@ impl Database {
         Ok(Arc::unwrap_or_clone(self.catalogs().present().await?))
     }
 
-    /// Keeps snapshots and staged commits alive, runs the jobs that delete, folds groups, and tidies up after gateways that have died. It never returns.
+    /// Keeps snapshots, locks and staged commits alive, runs the jobs that delete, folds groups, and tidies up after gateways that have died. It never returns.
     pub async fn maintain(&self) {
         let watchers = join5(
             gateways::watch(self),
@@ -141,7 +144,7 @@ impl Database {
             jobs::run(self.store()),
             watchers,
             sequences::watch(self),
-            owners::watch(self),
+            join(owners::watch(self), locks::watch(self)),
             snapshots::watch(self),
         )
         .await;
@@ -185,8 +188,16 @@ impl Database {
 
     /// Returns the priority of a transaction whose first snapshot has this timestamp.
     pub(crate) fn priority(&self, timestamp: u64) -> Priority {
-        let id = self.0.gateway.wrapping_add(self.0.priorities.fetch_add(1, Relaxed));
-        Priority { age: timestamp.max(1), id }
+        Priority { age: timestamp.max(1), id: self.unique_number() }
+    }
+
+    /// Returns a number that this gateway never returns again, and that others are unlikely to.
+    pub(crate) fn unique_number(&self) -> u64 {
+        self.0.gateway.wrapping_add(self.0.numbers.fetch_add(1, Relaxed))
+    }
+
+    pub(crate) fn locks(&self) -> &Locks {
+        &self.0.locks
     }
 }
 

@@ -4,12 +4,11 @@
 //!
 //! | record | the rest of its value |
 //! |---|---|
-//! | open | the age and the id of its priority (8 bytes each) |
+//! | open | the age and the id of its priority, and its session (8 bytes each) |
 //! | committed | when it was opened (8 bytes), and the bounds of the spans with its changes, each after its length (1 byte) |
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
-use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Buf, BufMut, Bytes};
 use futures_channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
@@ -58,11 +57,17 @@ pub(crate) struct OpenRecord {
 }
 
 impl OpenRecord {
-    pub async fn create(database: &Database, priority: Priority, frees_space: bool) -> Result<Self> {
+    pub async fn create(
+        database: &Database,
+        priority: Priority,
+        session: u64,
+        frees_space: bool,
+    ) -> Result<Self> {
         // A key is never used again, so a record that has expired cannot come back.
-        let ids = [database.gateway(), database.0.priorities.fetch_add(1, Relaxed)].map(u64::to_be_bytes);
+        let ids = [database.gateway(), database.unique_number()].map(u64::to_be_bytes);
         let record = Bytes::from([keys::OWNERS, &ids.concat()].concat());
-        let value = [&[0; 4][..], &priority.age.to_be_bytes(), &priority.id.to_be_bytes()].concat();
+        let value =
+            [&[0; 4][..], [priority.age, priority.id, session].map(u64::to_be_bytes).as_flattened()].concat();
         let lease = Some(database.limits().silence * LIFETIME);
         let write = Write {
             changes: vec![(record.clone(), Some(value.into()))],
@@ -107,8 +112,16 @@ fn is_open(owner: &Owner) -> Condition {
     Condition::Written(owner.record.clone(), Some(owner.opened))
 }
 
+/// What the record of an open transaction says.
+pub(crate) struct Open {
+    pub priority: Priority,
+    pub session: u64,
+    /// The timestamp at which it was read.
+    pub seen: u64,
+}
+
 enum Record {
-    Open(Priority),
+    Open(Priority, u64),
     Committed { opened: u64, spans: Vec<Span> },
 }
 
@@ -122,7 +135,10 @@ impl Record {
         let mut read = || {
             let (attempt, first) = (rest.try_get_u32().ok()?, rest.try_get_u64().ok()?);
             if attempt == 0 {
-                return Some(Self::Open(Priority { age: first, id: rest.try_get_u64().ok()? }));
+                return Some(Self::Open(
+                    Priority { age: first, id: rest.try_get_u64().ok()? },
+                    rest.try_get_u64().ok()?,
+                ));
             }
             while !rest.is_empty() {
                 spans.push(Span { start: bound(&mut rest)?, end: bound(&mut rest)? });
@@ -134,8 +150,8 @@ impl Record {
 }
 
 impl Database {
-    /// Returns the priority of a transaction, if its record is still open.
-    pub(crate) async fn priority_of(&self, owner: &Owner) -> Result<Option<Priority>> {
+    /// Reads the record of a transaction, if that is still open.
+    pub(crate) async fn open_owner(&self, owner: &Owner) -> Result<Option<Open>> {
         let read = self.store().get(owner.record.clone(), None).await?;
         match read
             .value
@@ -144,7 +160,9 @@ impl Database {
             .map(Record::decode)
             .transpose()?
         {
-            Some(Record::Open(priority)) => Ok(Some(priority)),
+            Some(Record::Open(priority, session)) => {
+                Ok(Some(Open { priority, session, seen: read.moment.timestamp }))
+            }
             _ => Ok(None),
         }
     }
@@ -155,7 +173,7 @@ impl Database {
         loop {
             self.store().sleep(pause).await;
             workspace.check_interrupt()?;
-            if self.priority_of(owner).await?.is_none() {
+            if self.open_owner(owner).await?.is_none() {
                 return Ok(());
             }
             pause = (pause * 2).min(self.limits().silence / PAUSES.1);
@@ -232,8 +250,8 @@ mod tests {
 
     #[test]
     fn stored_records_can_be_read() {
-        let open = Bytes::from_static(b"\0\0\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x09");
-        assert!(matches!(Record::decode(&open), Ok(Record::Open(Priority { age: 7, id: 9 }))));
+        let open = Bytes::from_static(b"\0\0\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\x05");
+        assert!(matches!(Record::decode(&open), Ok(Record::Open(Priority { age: 7, id: 9 }, 5))));
         let committed = Bytes::from_static(b"\0\0\0\x02\0\0\0\0\0\0\0\x07\x01a\x02bc");
         let Ok(Record::Committed { opened: 7, spans }) = Record::decode(&committed) else { panic!() };
         assert_eq!(spans, [Span { start: "a".into(), end: "bc".into() }]);

@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use bytes::Bytes;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 use sql_catalog::keys;
-use sql_types::Result;
 
 use super::Transaction;
-use crate::{Priority, Span, conflict};
+use crate::{Priority, Span};
 
 /// The most claims of a transaction, beside that on the version of the catalog. Each is a call of the store.
 pub(super) const MAX_CLAIMS: usize = 256;
@@ -19,33 +18,6 @@ pub(super) const MAX_CLAIMS: usize = 256;
 pub(super) type Claims = BTreeMap<Bytes, (Bytes, bool)>;
 
 impl Transaction {
-    /// Claims keys for `FOR UPDATE`. If one has changed since the snapshot, this fails with a conflict.
-    pub async fn claim(&mut self, wanted: Vec<Bytes>) -> Result<()> {
-        let snapshot = self.snapshot().await?;
-        let priority = self.priority_from(snapshot);
-        let mut keys = Vec::with_capacity(wanted.len());
-        for key in wanted {
-            if !self.has_written(&key, None)? && !self.is_new(&key) {
-                self.check_unlocked(&key)?;
-                self.note_read(&key)?;
-                keys.push(key);
-            }
-        }
-        let spans = Vec::from_iter(keys.into_iter().filter_map(|key| self.want(Span::key(key), false)));
-        let keys = Vec::from_iter(spans.iter().map(|(span, _)| span.start.clone()));
-        let Some(now) = self.acquire(priority, spans).await.filter(|now| *now > snapshot) else {
-            return Ok(());
-        };
-        let store = self.database.store();
-        let reads = try_join_all(keys.into_iter().map(|key| store.get(key, Some(now)))).await?;
-        // These are keys of rows that were found, so one that is missing has changed.
-        if reads.iter().all(|read| read.written.is_some_and(|written| written <= snapshot)) {
-            Ok(())
-        } else {
-            Err(conflict())
-        }
-    }
-
     /// Notes a claim and returns it, unless there are too many. It covers any earlier one with the same start.
     pub(super) fn want(&mut self, Span { start, end }: Span, shared: bool) -> Option<(Span, bool)> {
         if self.claims.len() >= MAX_CLAIMS && !self.claims.contains_key(&start) && start != keys::VERSION {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::keys;
+use sql_catalog::{TableMode, keys};
 use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
@@ -11,10 +11,12 @@ use super::staging::Decision;
 use super::{Attempt, Mark, Transaction};
 use crate::database::{Observation, version_changes};
 use crate::mutant::{Mutant, planted};
-use crate::{Check, Condition, Priority, Span, Write, conflict, too_large};
+use crate::{Check, Condition, Locker, Obstacle, Priority, Span, Write, conflict, too_large};
 
 /// How often a commit takes other slots before the transaction starts over.
 const SLOT_TRIES: u32 = 8;
+/// How often a commit below SERIALIZABLE is sent. While it has its locks, only chance rejects it.
+const WEAK_TRIES: u32 = 8;
 
 impl Transaction {
     /// Commits, or only confirms if there is nothing to write. Do not drop the future. To roll back, drop `self`.
@@ -22,7 +24,11 @@ impl Transaction {
     /// After any error but `08007`, nothing was written and nothing will be.
     pub async fn commit(&mut self) -> Result<()> {
         if self.this.writes.is_empty() && self.this.edits.is_none() {
-            return self.confirm().await;
+            self.confirm().await?;
+            if self.has_locks() && !planted(Mutant::ReaderIgnoresLostLock) {
+                Box::pin(self.vouch_for_locks(None)).await?;
+            }
+            return Ok(());
         }
         // The box keeps the future of a transaction that only reads small.
         Box::pin(self.commit_writes()).await
@@ -30,12 +36,23 @@ impl Transaction {
 
     async fn commit_writes(&mut self) -> Result<()> {
         self.check_may_commit()?;
-        self.store_large_rows()?;
+        self.leave();
+        // From here on, it changes its writes in ways that no checkpoint could undo.
+        self.this.is_conflict_final = self.checkpoint.is_some();
+        if self.changes_schema() {
+            self.take_changed_tables(None, TableMode::ShareRowExclusive).await?;
+        }
+        self.store_large_rows().await?;
         self.store_new_sequences()?;
         let revision = self.record_temporaries()?;
         let result = self.commit_changes().await;
         if let Some(revision) = revision {
             self.settle_revision(revision, &result);
+        }
+        // A job goes on with its next transaction, and nothing else would tell the store.
+        if let Some(locker) = self.locker.clone().filter(|_| result.is_ok() && self.changes_schema()) {
+            self.unlock_all();
+            locker.settle().await;
         }
         result
     }
@@ -44,6 +61,27 @@ impl Transaction {
         if self.lacks_record() {
             self.read_record().await?;
         }
+        // Without a checkpoint, it is better to start over than to test the same reads again.
+        let is_tested = self.this.has_assumed || self.this.edits.is_some() && self.checkpoint.is_none();
+        let mut tries = if self.is_weak() && !is_tested { WEAK_TRIES } else { 1 };
+        loop {
+            if self.is_weak() {
+                self.renew_snapshot();
+            }
+            tries -= 1;
+            match self.commit_once().await {
+                Err(error) if error.state.is_conflict() => {
+                    self.vouch_for_locks(None).await?;
+                    if tries == 0 || self.this.needs_unlock {
+                        return Err(error);
+                    }
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn commit_once(&mut self) -> Result<()> {
         self.move_to(&self.database.catalogs().cached())?;
         if self.staging.is_none() {
             match self.commit_rebasing(None).await {
@@ -61,7 +99,7 @@ impl Transaction {
         if result.as_ref().is_err_and(|error| error.state.is_conflict()) {
             self.check_locks().await?;
         } else {
-            self.release_locks();
+            self.staging = None;
         }
         result
     }
@@ -77,6 +115,7 @@ impl Transaction {
     }
 
     async fn commit_at_once(&mut self, decision: Option<&Decision>) -> Result<()> {
+        self.vouch_for_tables().await?;
         let (database, version) = (self.database.clone(), self.this.base.version());
         let write = match decision {
             Some(Decision { condition, change }) => Write {
@@ -102,6 +141,7 @@ impl Transaction {
             }
             None => database.catalogs().saw(Observation { version, timestamp }),
         }
+        self.forget_row_locks();
         // The write has ended the claims in its ranges.
         let Attempt { reads, writes, .. } = &mut self.this;
         self.claims.retain(|key, _| {
@@ -129,16 +169,17 @@ impl Transaction {
         loop {
             let (additions, mut write) = (self.additions(&differences, tries > 0).await?, write.clone());
             write.conditions.extend(additions.iter().filter_map(|addition| addition.condition()));
+            write.conditions.extend(self.lock_conditions());
             write.changes.extend(additions.iter().map(|addition| addition.change.clone()));
             tries += 1;
-            match self.database.store().try_commit(write).await {
+            match self.database.store().offer(write).await {
                 Ok(Ok(timestamp)) => return Ok(timestamp),
                 // The lock may be on one of the slots.
-                Ok(Err(_)) if tries < SLOT_TRIES && !additions.is_empty() => {}
+                Ok(Err(Obstacle::Owner(_))) if tries < SLOT_TRIES && !additions.is_empty() => {}
                 // Nothing may have changed afterwards, if the other transaction aborts or has only read.
-                Ok(Err(owner)) if self.staging.is_none() => {
-                    self.release_claims();
-                    self.database.await_owner(&owner, &self.workspace).await?;
+                Ok(Err(obstacle)) if self.staging.is_none() => {
+                    drop(additions);
+                    self.await_obstacle(obstacle).await?;
                 }
                 Ok(Err(_)) => return Err(conflict()),
                 Err(error)
@@ -152,7 +193,8 @@ impl Transaction {
 
     /// Returns the priority of its writes. One that has neither read nor claimed anything needs none.
     pub(super) fn commit_priority(&mut self) -> Option<Priority> {
-        self.this.snapshot.map(|snapshot| self.priority_from(snapshot)).or(self.priority)
+        let age = self.this.snapshot.or(Some(self.this.locked_at).filter(|locked_at| *locked_at > 0));
+        age.map(|age| self.priority_from(age)).or(self.priority)
     }
 
     /// Returns its changes with the conditions under which the results of this try hold, or fails with `54000` if one write
@@ -165,9 +207,13 @@ impl Transaction {
         let changes = self.this.writes.all_in(everything.clone())?;
         let slots =
             if self.this.grouped.is_empty() { 0 } else { self.take_differences(&mut changes.clone()).len() };
-        let Attempt { snapshot, reads, writes, expected, .. } = &mut self.this;
+        let (locks, lock_bytes) = self.locker.as_ref().map(Locker::volume).unwrap_or_default();
+        let Attempt { snapshot, reads, writes, expected, earlier, .. } = &mut self.this;
         // One condition is for the guard, and one for the reads or else for asking the clock.
         let (keys, bytes) = expected.volume();
+        let earlier_bytes: usize =
+            earlier.reads.iter().map(|(span, _)| span.start.len() + span.end.len()).sum();
+        let (keys, bytes) = (keys + locks + earlier.reads.len(), bytes + lock_bytes + earlier_bytes);
         let room =
             limits.operations.checked_sub(2 + slots + keys).zip(writes.spare_bytes().checked_sub(bytes));
         let Some((spare, spare_bytes)) = room else {
@@ -182,18 +228,33 @@ impl Transaction {
         let mut conditions = Vec::from_iter(expected.all_in(everything)?.into_iter().filter_map(condition));
         let spans = reads.fitted(spare + 1, spare_bytes, self.workspace.budget.reserve());
         conditions.extend(spans.into_iter().map(|span| Condition::Unchanged(span, since)));
+        conditions
+            .extend(earlier.reads.iter().map(|(span, since)| Condition::Unchanged(span.clone(), *since)));
         Ok(Write { conditions, changes, ..Write::default() })
     }
 
-    /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot.
+    /// Begins the next try after a conflict: with the same age, under claims, and with the catalog of a new snapshot. It
+    /// keeps its locks. If it has a checkpoint, it only returns to that.
     pub async fn start_over(&mut self) -> Result<()> {
+        if self.checkpoint.is_some() && !self.this.needs_unlock {
+            return self.return_to_checkpoint().await;
+        }
+        if self.has_lost_lock() {
+            self.unlock_all();
+            (self.staging, self.tables_vouched, self.has_lost_staged_locks) = (None, u64::MAX, false);
+        }
         self.count_conflict();
         if self.this.needs_unlock {
             self.release_claims();
             self.release_locks();
             self.database.await_large_commit().await?;
+            if self.checkpoint.is_some() {
+                self.this.needs_unlock = false;
+                return self.return_to_checkpoint().await;
+            }
         } else if let Some(snapshot) = self.this.snapshot
             && self.staging.is_none()
+            && !self.is_weak()
             && !(self.this.writes.is_empty() && self.claims.is_empty())
         {
             self.priority_from(snapshot);
@@ -201,6 +262,7 @@ impl Transaction {
         }
         let (earlier, picked) = (self.this.base.clone(), self.database.catalogs().cached());
         self.this = Attempt::new(&self.database, self.temporaries.as_ref(), &self.workspace, &picked);
+        self.this.is_replay = true;
         self.drawn.rewind();
 
         let claims = self.claims.iter();

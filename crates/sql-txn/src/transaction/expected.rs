@@ -34,7 +34,7 @@ impl Expected {
         self.0.get(key, 0)?.map(decode).transpose()
     }
 
-    /// Adds a key that it does not have yet.
+    /// Sets the check of a key.
     pub fn insert(&mut self, key: &[u8], check: Check) -> Result<()> {
         let Some(at) = CHECKS.iter().position(|known| *known == check) else { return Ok(()) };
         // A key may be a slice of a large response, which it would keep in memory.

@@ -11,7 +11,7 @@ use sql_types::{Error, Result, bail};
 
 use super::{Mark, Transaction};
 use crate::mutant::{Mutant, planted};
-use crate::{Change, Limits, Span};
+use crate::{Change, Check, Limits, Span};
 
 /// A chunk takes this fraction of a value of the store, which makes 256 KiB. The stored format depends on that size.
 const CHUNK_SHARE: usize = 4;
@@ -89,7 +89,7 @@ impl Transaction {
 
     /// Replaces the large rows among the writes by their stubs and chunks, and deletes the chunks that are no longer used.
     /// Afterwards, the attempt must not read any more.
-    pub(super) fn store_large_rows(&mut self) -> Result<()> {
+    pub(super) async fn store_large_rows(&mut self) -> Result<()> {
         let Some(sorter) = self.this.large_rows.take() else { return Ok(()) };
         let (mut sorted, limits, now) = (sorter.finish()?, self.database.limits(), self.this.now);
         while let Some(key) = sorted.key().map(Bytes::copy_from_slice) {
@@ -98,6 +98,19 @@ impl Transaction {
                 old = sorted.pop()?.and_then(|(_, stub)| stub).or(old);
             }
             if let Some(row) = self.this.writes.get(&key, Mark::LATEST)? {
+                // Its statements may have seen several versions of the row. The one that it replaces is locked.
+                if self.is_weak()
+                    && !self.is_new(&key)
+                    && self.this.expected.get(&key)? != Some(Check::Absent)
+                {
+                    old = self
+                        .database
+                        .store()
+                        .get(key.clone(), None)
+                        .await?
+                        .value
+                        .filter(|value| is_stub(&key, value));
+                }
                 let old = old.as_ref().map(Stub::decode).transpose()?.map(|stub| stub.pointers);
                 let changes = changes_of_row((key, row), &old.unwrap_or_default(), limits)?;
                 changes.into_iter().try_for_each(|(key, change)| self.this.writes.set(key, change, now))?;

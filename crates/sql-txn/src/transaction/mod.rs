@@ -6,39 +6,48 @@ mod commit;
 mod deferred;
 mod expected;
 mod groups;
+mod isolation;
 mod large_rows;
 mod load;
 mod old_locks;
 mod reading;
 mod reads;
 mod rebase;
+mod row_locks;
 mod schema;
 mod sequences;
 mod snapshot;
 mod space;
+mod staged_locks;
 mod staging;
+mod table_locks;
 mod temporary;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::Catalog;
+use sql_catalog::{Catalog, keys};
 use sql_spill::{Host, Sorter, Workspace};
 use sql_types::{Budget, Oid, Result};
 
 use crate::database::LoadRecord;
+use crate::locks::Turn;
 use crate::mutant::{Mutant, planted};
-use crate::{Database, Priority, Snapshot, Temporaries};
+use crate::{Database, Locker, Priority, Snapshot, Temporaries};
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
 use expected::Expected;
+use isolation::{Checkpoint, Earlier};
+pub use isolation::{Isolation, Rules, Statement};
 use load::Batch;
 pub use load::Load;
 pub use reading::View;
 use reads::Reads;
+pub use row_locks::{Found, RowLock};
 use schema::Edits;
 pub use sequences::CachedValues;
 use sequences::Drawn;
@@ -74,6 +83,17 @@ pub struct Transaction {
     staging: Option<Staging>,
     /// If it has imported its snapshot, the catalog at that moment.
     present_catalog: Option<Arc<Catalog>>,
+    rules: Rules,
+    checkpoint: Option<Checkpoint>,
+    /// Without a session, it gets one of its own once it needs that.
+    locker: Option<Locker>,
+    /// The numbers of the locks of all its tries.
+    numbers: Option<Range<u64>>,
+    /// The lock that has last stopped its commit.
+    turn: Option<Turn>,
+    /// The version of the catalog up to which its table locks are known to have been held.
+    tables_vouched: u64,
+    has_lost_staged_locks: bool,
     this: Attempt,
 }
 
@@ -86,6 +106,22 @@ struct Attempt {
     snapshot: Option<u64>,
     /// Keeps that readable.
     held: Option<Snapshot>,
+    statement: Statement,
+    earlier: Earlier,
+    /// The numbers for its locks.
+    numbers: Option<Range<u64>>,
+    /// A timestamp that shows the commits of all who held its locks before.
+    locked_at: u64,
+    /// Whether the operators of a query or a write are running.
+    is_query: bool,
+    /// Whether starting over cannot help.
+    is_conflict_final: bool,
+    /// Whether only `LOCK TABLE` has used the snapshot, so that the next statement may choose another.
+    is_snapshot_provisional: bool,
+    /// Whether its results hold even if its catalog is not that of a fresh snapshot.
+    needs_no_snapshot: bool,
+    /// Whether it follows a conflict.
+    is_replay: bool,
     /// The catalog with the session's temporary objects, but without the transaction's own changes.
     base: Catalog,
     /// The catalog of the snapshot, while that is later than `base`.
@@ -142,6 +178,15 @@ impl Attempt {
         Self {
             snapshot: None,
             held: None,
+            statement: Statement::default(),
+            earlier: Earlier::default(),
+            numbers: None,
+            locked_at: 0,
+            is_query: false,
+            is_conflict_final: false,
+            is_snapshot_provisional: false,
+            needs_no_snapshot: false,
+            is_replay: false,
             base,
             ahead: None,
             edits: None,
@@ -189,6 +234,13 @@ impl Transaction {
             has_met_schema_change: false,
             staging: None,
             present_catalog: None,
+            rules: Rules::default(),
+            checkpoint: None,
+            locker: None,
+            numbers: None,
+            turn: None,
+            tables_vouched: u64::MAX,
+            has_lost_staged_locks: false,
             this,
         }
     }
@@ -196,12 +248,15 @@ impl Transaction {
     /// Begins another transaction of the same session, to take the place of this one.
     #[must_use]
     pub fn successor(&self) -> Self {
-        Self::new(
+        let mut next = Self::new(
             self.database.clone(),
             self.temporaries.clone(),
             &self.workspace.budget,
             self.workspace.host.clone(),
-        )
+        );
+        next.locker.clone_from(&self.locker);
+        next.rules = Rules { isolation: Isolation::Serializable, ..self.rules };
+        next
     }
 
     /// Returns the present point. A statement reads from the mark at its start, and a savepoint is a mark.
@@ -239,6 +294,9 @@ impl Transaction {
     fn set(&mut self, key: Bytes, change: Option<Bytes>) -> Result<()> {
         self.check_may_write()?;
         self.note_use(&key);
+        if self.is_weak() {
+            self.this.earlier.written.extend(keys::table_of(&key));
+        }
         change.iter().try_for_each(|value| self.admit_value(&key, value))?;
         self.this.writes.set(key, change, self.this.now)?;
         if self.may_stage { Ok(()) } else { self.this.writes.check_fit(0) }
@@ -275,5 +333,6 @@ impl Transaction {
 impl Drop for Transaction {
     fn drop(&mut self) {
         self.release_claims();
+        self.unlock_all();
     }
 }

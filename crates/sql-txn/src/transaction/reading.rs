@@ -9,6 +9,7 @@ use sql_types::Result;
 
 use super::large_rows::is_stub;
 use super::{Attempt, Mark, Transaction};
+use crate::locks::lost;
 use crate::mutant::{Mutant, planted};
 use crate::span::after;
 use crate::{Check, Page, Span, conflict};
@@ -29,11 +30,13 @@ pub struct View<'a> {
     pub mark: Mark,
     /// If present, only these columns are needed. The others may be NULL, which spares reading large values.
     pub columns: Option<&'a [ColumnId]>,
+    /// Whether the commit need not test it, as for the candidates of `SKIP LOCKED`.
+    pub is_skimming: bool,
 }
 
 impl From<Mark> for View<'_> {
     fn from(mark: Mark) -> Self {
-        Self { mark, columns: None }
+        Self { mark, columns: None, is_skimming: false }
     }
 }
 
@@ -48,11 +51,13 @@ impl Transaction {
         if let Some(known) = self.known(&key, view.mark)? {
             return Ok(known);
         }
-        let value = self.get_stored(key.clone()).await?;
-        self.note_read(&key)?;
+        let value = self.get_stored(key.clone(), view.mark).await?;
+        if !view.is_skimming {
+            self.note_read(&key)?;
+        }
         match value {
             Some(stub) if is_stub(&key, &stub) => {
-                Box::pin(self.whole_row(&key, stub, view.columns, self.timestamp())).await.map(Some)
+                Box::pin(self.whole_row(&key, stub, view.columns, self.timestamp(view.mark))).await.map(Some)
             }
             value => Ok(value),
         }
@@ -84,7 +89,7 @@ impl Transaction {
         }
         memory.grow(bytes)?;
         let mut stored = vec![None; unknown.len()];
-        self.read_each(unknown, |position, value| {
+        self.read_each(unknown, view.mark, |position, value| {
             if bytes < max_bytes || position == 0 {
                 let size = value.as_ref().map_or(0, Bytes::len);
                 memory.grow(size)?;
@@ -102,12 +107,13 @@ impl Transaction {
                 if bytes >= max_bytes && !found.is_empty() {
                     break;
                 }
-                let row =
-                    value.insert(Box::pin(self.whole_row(key, stub, view.columns, self.timestamp())).await?);
+                let row = value.insert(
+                    Box::pin(self.whole_row(key, stub, view.columns, self.timestamp(view.mark))).await?,
+                );
                 memory.grow(row.len())?;
                 bytes += row.len();
             }
-            if is_stored {
+            if is_stored && !view.is_skimming {
                 self.note_read(key)?;
             }
             found.push(value);
@@ -129,8 +135,9 @@ impl Transaction {
     /// Lets this try assume that new keys are absent and that parents exist, which the commit then tests. The client
     /// must get no result before [`Transaction::commit`] or [`Transaction::confirm`] has succeeded.
     pub fn allow_assumptions(&mut self) {
-        // A try that follows a conflict has a snapshot from its start, and has to look.
-        self.this.may_assume = self.this.snapshot.is_none();
+        // A try that follows a conflict has to look.
+        self.this.may_assume =
+            self.this.snapshot.is_none() && !self.this.is_replay && self.checkpoint.is_none();
     }
 
     async fn expect(&mut self, keys: Vec<Bytes>, exists: bool) -> Result<Vec<bool>> {
@@ -143,19 +150,27 @@ impl Transaction {
             unknown.extend(answer.is_none().then(|| key.clone()));
             known.push(answer);
         }
+        // Locks are taken in the order of the rows, as in PostgreSQL, so that callers can avoid deadlocks.
+        let locked = Vec::from_iter(unknown.extract_if(.., |key| self.must_lock(key)));
+        let present = if locked.is_empty() {
+            Vec::new()
+        } else {
+            Box::pin(self.lock_expected(&locked, exists)).await?
+        };
         unknown.sort_unstable();
         unknown.dedup();
         let mut found = BTreeMap::new();
-        self.read_each(unknown.clone(), |position, value| {
+        self.read_each(unknown.clone(), Mark::LATEST, |position, value| {
             found.insert(unknown[position].clone(), value.is_some());
             Ok(true)
         })
         .await?;
         for (key, &is_found) in &found {
-            if !(exists && is_found && self.note_expected(key, true)?) {
+            if !self.locks_rows() && !(exists && is_found && self.note_expected(key, true)?) {
                 self.note_read(key)?;
             }
         }
+        found.extend(locked.into_iter().zip(present));
         Ok(keys
             .iter()
             .zip(known)
@@ -180,23 +195,34 @@ impl Transaction {
     /// conditions cannot be merged to fit into one write.
     fn note_expected(&mut self, key: &[u8], exists: bool) -> Result<bool> {
         let fits = self.may_stage || self.this.expected.volume().0 < self.database.limits().operations / 2;
-        if !fits || self.is_loading() || self.this.expected.get(key)?.is_some() {
+        if !fits || self.is_loading() {
             return Ok(false);
+        }
+        match self.this.expected.get(key)? {
+            None => {}
+            // Only the test that a key exists waits for a transaction that has locked it for its deletion.
+            Some(Check::Unchanged) if exists => self.this.reads.add(Span::key(Bytes::copy_from_slice(key))),
+            Some(_) => return Ok(false),
         }
         self.this.expected.insert(key, if exists { Check::Exists } else { Check::Absent }).map(|()| true)
     }
 
-    /// Makes the commit test that a key has not changed since the snapshot.
-    pub(super) fn note_read(&mut self, key: &Bytes) -> Result<()> {
+    /// Makes the commit test that a key has not changed since the snapshot, unless the statement relies on locks.
+    pub fn note_read(&mut self, key: &Bytes) -> Result<()> {
         // Nobody else can write the storage of a load.
-        if self.is_loading() {
+        if self.is_loading() || self.locks_rows() {
             return Ok(());
         }
         // Once it will have to stage, merged reads would lock the rows between its own. But no savepoint frees expected
         // keys, so a transaction that mostly reads must not fill the scratch space with them.
         let Attempt { reads, writes, expected, .. } = &self.this;
         let most = EXPECTED_PER_CHANGE * (writes.count() + self.database.limits().operations);
-        if self.may_stage && reads.is_crowded() && !writes.is_empty() && expected.volume().0 < most {
+        if self.may_stage
+            && !self.is_weak()
+            && reads.is_crowded()
+            && !writes.is_empty()
+            && expected.volume().0 < most
+        {
             match self.this.expected.get(key)? {
                 None => return self.this.expected.insert(key, Check::Unchanged),
                 Some(Check::Unchanged) => return Ok(()),
@@ -224,7 +250,7 @@ impl Transaction {
         let hidden = own.iter().filter(|(_, change)| change.is_none()).count();
         let Page { mut rows, rest } = match is_new {
             true => Page { rows: Vec::new(), rest: None },
-            false => self.scan_stored(within, reverse, limit.saturating_add(hidden)).await?,
+            false => self.scan_stored(within, reverse, limit.saturating_add(hidden), view.mark).await?,
         };
         let mut rest = rest.map(|rest| span.resume_from(rest, reverse)).or(beyond);
         if !own.is_empty() {
@@ -242,11 +268,12 @@ impl Transaction {
                 false => Span { start: after(last), end: span.end.clone() },
             });
         }
-        let page =
-            self.with_whole_rows(Page { rows, rest }, &span, reverse, view.columns, self.timestamp()).await?;
+        let page = self
+            .with_whole_rows(Page { rows, rest }, &span, reverse, view.columns, self.timestamp(view.mark))
+            .await?;
         if planted(Mutant::ScanIgnoresGaps) {
             page.rows.iter().for_each(|(key, _)| self.this.reads.add(Span::key(key.clone())));
-        } else if !is_new {
+        } else if !is_new && !view.is_skimming && !self.locks_rows() {
             self.this.reads.add(span.before(page.rest.as_ref(), reverse));
         }
         Ok(page)
@@ -259,9 +286,9 @@ impl Transaction {
         let page = match at {
             _ if span.start >= span.end => Page { rows: Vec::new(), rest: None },
             Some(_) => self.database.store().scan(span.clone(), reverse, limit, at).await?.0,
-            None => self.scan_stored(span.clone(), reverse, limit).await?,
+            None => self.scan_stored(span.clone(), reverse, limit, self.this.now).await?,
         };
-        self.with_whole_rows(page, &span, reverse, None, at.or(self.timestamp())).await
+        self.with_whole_rows(page, &span, reverse, None, at.or(self.timestamp(self.this.now))).await
     }
 
     /// Replaces the stubs in a page of a span by their rows, and cuts the page short if these are many.
@@ -294,15 +321,24 @@ impl Transaction {
         if self.this.has_assumed {
             return Err(conflict());
         }
+        if self.has_lost_lock() {
+            return Err(lost());
+        }
         if self.lacks_record() {
             Box::pin(self.read_record()).await?;
         }
-        self.snapshot().await?;
+        if !self.this.needs_no_snapshot {
+            let snapshot = self.snapshot().await?;
+            // Whoever has waited for a lock expects to see what its holder has committed.
+            if snapshot < self.this.locked_at && !self.is_weak() && !planted(Mutant::WaiterKeepsSnapshot) {
+                Box::pin(self.refresh(self.this.locked_at)).await?;
+            }
+        }
         self.catch_up()
     }
 
     /// Returns the timestamp of the snapshot, which is taken now if there is none.
-    pub(super) async fn snapshot(&mut self) -> Result<u64> {
+    pub async fn snapshot(&mut self) -> Result<u64> {
         if let Some(snapshot) = self.this.snapshot {
             return Ok(snapshot);
         }
@@ -312,7 +348,7 @@ impl Transaction {
     }
 
     /// Makes a fresh timestamp the snapshot, or fails with a conflict if its catalog differs in what was looked up.
-    async fn adopt(&mut self, snapshot: u64) -> Result<()> {
+    pub(super) async fn adopt(&mut self, snapshot: u64) -> Result<()> {
         if !planted(Mutant::ReadIgnoresVersion)
             && let Some(later) = self.database.catalogs().at(snapshot, self.this.base.version()).await?
         {
@@ -336,21 +372,27 @@ impl Transaction {
         prefix.is_some_and(|prefix| span.end <= keys::prefix_end(prefix))
     }
 
-    /// Returns the timestamp at which it reads, unless the next read is to choose the snapshot.
-    fn timestamp(&self) -> Option<u64> {
-        self.this.loading.as_ref().map(|batch| batch.timestamp).or(self.this.snapshot)
+    /// Returns the timestamp at which it reads from a mark, unless the next read is to choose the snapshot. Constraints
+    /// that rely on locks have to see what the earlier holders of those have committed.
+    fn timestamp(&self, from: Mark) -> Option<u64> {
+        let follows_locks =
+            from == Mark::LATEST && self.locks_rows() && !planted(Mutant::ConstraintReadsSnapshot);
+        let snapshot = self
+            .this
+            .snapshot
+            .map(|snapshot| snapshot.max(if follows_locks { self.this.locked_at } else { 0 }));
+        self.this.loading.as_ref().map(|batch| batch.timestamp).or(snapshot)
     }
 
-    /// Notes that it is about to read a key from the store, and returns the [timestamp](Transaction::timestamp).
-    fn prepare_read(&mut self, key: &[u8]) -> Result<Option<u64>> {
-        self.check_unlocked(key)?;
+    /// Notes that it is about to read a key from the store.
+    fn prepare_read(&mut self, key: &[u8]) -> Result<()> {
         self.note_use(key);
-        Ok(self.timestamp())
+        self.check_unlocked(key)
     }
 
-    async fn get_stored(&mut self, key: Bytes) -> Result<Option<Bytes>> {
-        let at = self.prepare_read(&key)?;
-        self.get_at(key, at).await
+    async fn get_stored(&mut self, key: Bytes, from: Mark) -> Result<Option<Bytes>> {
+        self.prepare_read(&key)?;
+        self.get_at(key, self.timestamp(from)).await
     }
 
     /// Reads a key at a timestamp. Without one, the read chooses the snapshot.
@@ -374,17 +416,18 @@ impl Transaction {
     async fn read_each(
         &mut self,
         keys: Vec<Bytes>,
+        from: Mark,
         mut take: impl FnMut(usize, Option<Bytes>) -> Result<bool>,
     ) -> Result<()> {
-        keys.iter().try_for_each(|key| self.prepare_read(key).map(drop))?;
+        keys.iter().try_for_each(|key| self.prepare_read(key))?;
         let mut keys = keys.into_iter().enumerate();
         if (self.this.snapshot.is_none() || keys.len() == 1)
             && let Some((position, first)) = keys.next()
-            && !take(position, self.get_stored(first).await?)?
+            && !take(position, self.get_stored(first, from).await?)?
         {
             return Ok(());
         }
-        let (store, at) = (self.database.store(), self.timestamp());
+        let (store, at) = (self.database.store(), self.timestamp(from));
         let reads =
             stream::iter(keys).map(|(position, key)| store.get(key, at).map_ok(move |read| (position, read)));
         // In order, the responses that wait for an earlier one would take memory that nobody counts.
@@ -395,8 +438,9 @@ impl Transaction {
         Ok(())
     }
 
-    async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
-        let at = self.prepare_read(&span.start)?;
+    async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
+        self.prepare_read(&span.start)?;
+        let at = self.timestamp(from);
         let scan = self.database.store().scan(span, reverse, limit, at);
         if at.is_some() {
             return Ok(scan.await?.0);

@@ -90,10 +90,11 @@ impl Transaction {
     }
 
     /// Returns whether the try would have done the same with another catalog. A lock changes how tables are read.
-    fn fits(&self, other: &Catalog) -> bool {
+    pub(super) fn fits(&self, other: &Catalog) -> bool {
         let base = &self.this.base;
         (base.lock().is_none() && other.lock().is_none() || planted(Mutant::RebaseIgnoresLock))
             && base.agrees_with(other)
+            && self.earlier_fit(other)
     }
 
     fn switch_to(&mut self, later: &Catalog) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use sql_catalog::{Catalog, FilePasswords, Object, SUPERUSER, keys};
+use sql_catalog::{Catalog, FilePasswords, Object, SUPERUSER, Target, keys};
 use sql_types::{Oid, Reservation, Result, bail};
 
 use super::{Mark, Transaction};
@@ -64,6 +64,25 @@ impl Transaction {
     pub(super) fn changed_ids(&self, is_temporary: bool) -> BTreeSet<Oid> {
         let undo = self.this.edits.iter().flat_map(|edits| &edits.undo);
         undo.filter(|undo| undo.is_temporary == is_temporary).map(|undo| undo.id).collect()
+    }
+
+    /// Returns the ids of the stored objects that it has changed after a mark, or at all, and then those of the tables to
+    /// which these have gained foreign keys.
+    pub(super) fn changed_after(&self, mark: Option<Mark>) -> [BTreeSet<Oid>; 2] {
+        let Some(Edits { catalog, undo, .. }) = &self.this.edits else { return Default::default() };
+        let later = undo.iter().rev().take_while(|undo| Some(undo.made) > mark);
+        let changed = BTreeSet::from_iter(later.filter(|undo| !undo.is_temporary).map(|undo| undo.id));
+        let keys = |catalog: &Catalog, id: Oid| {
+            let Some(Object::Table(table)) = catalog.object(id) else { return BTreeSet::new() };
+            let pending = table.builds.iter().filter_map(|build| match &build.target {
+                Target::ForeignKey(key, _) => Some(key),
+                _ => None,
+            });
+            table.foreign_keys.iter().chain(pending).map(|key| (key.id, key.parent)).collect()
+        };
+        let gained = changed.iter().flat_map(|id| &keys(catalog, *id) - &keys(&self.this.base, *id));
+        let parents = gained.map(|(_, parent)| parent).collect();
+        [changed, parents]
     }
 
     /// Returns the stored catalog as its commit leaves it, unless it has no schema changes.

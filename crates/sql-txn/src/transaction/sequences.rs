@@ -99,6 +99,12 @@ impl Drawn {
         self.values.values_mut().for_each(|tape| tape.used = 0);
     }
 
+    /// Forgets the values so far, because no try will ask for them again.
+    pub fn settle(&mut self) {
+        (self.ids, self.values, self.settings) = Default::default();
+        self.memory.clear();
+    }
+
     /// Makes the next attempt draw new ids, because this one has left keys under its own.
     pub fn forget_ids(&mut self) {
         self.ids = Tape::default();

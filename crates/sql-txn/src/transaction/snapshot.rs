@@ -3,22 +3,32 @@
 use std::sync::Arc;
 
 use sql_catalog::{Catalog, keys};
-use sql_types::{Error, Result, error};
+use sql_types::{Error, Result, bail, error};
 
-use super::{Attempt, Transaction};
+use super::{Attempt, Isolation, Transaction};
 use crate::Snapshot;
 
 impl Transaction {
     /// Makes a fresh timestamp the snapshot.
     pub(super) fn set_snapshot(&mut self, timestamp: u64) {
         (self.this.snapshot, self.this.held) = (Some(timestamp), Some(self.database.snapshot(timestamp)));
+        if let Some(cell) = &self.this.statement.0 {
+            cell.get_or_init(|| self.database.snapshot(timestamp));
+        }
     }
 
     /// Returns whether it may [start over](Transaction::start_over). It may not if it was told which snapshot to use. Nor
-    /// may it once the gateway has given up its snapshot, because the next attempt would end the same way.
+    /// may it once the gateway has given up its snapshot, because the next attempt would end the same way. After a checkpoint,
+    /// the snapshot and the locks of the earlier statements have to stay.
     #[must_use]
     pub fn may_start_over(&self) -> bool {
-        self.present_catalog.is_none() && !self.this.held.as_ref().is_some_and(Snapshot::is_given_up)
+        self.present_catalog.is_none()
+            && !self.this.is_conflict_final
+            && !self.this.held.as_ref().is_some_and(Snapshot::is_given_up)
+            && !self
+                .checkpoint
+                .as_ref()
+                .is_some_and(|checkpoint| checkpoint.has_snapshot || self.has_lost_lock())
     }
 
     /// Returns a name for the snapshot, under which transactions on any gateway can import it.
@@ -30,6 +40,12 @@ impl Transaction {
 
     /// Replaces its snapshot by one that was exported. It must not have read or written any rows yet.
     pub async fn import_snapshot(&mut self, name: &str) -> Result<()> {
+        if self.isolation() == Isolation::ReadCommitted {
+            bail!(
+                FEATURE_NOT_SUPPORTED,
+                "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ"
+            );
+        }
         let number = |text| u32::from_str_radix(text, 16).ok().map(u64::from);
         let halves = name.strip_suffix("-1").and_then(|halves| halves.split_once('-'));
         let timestamp = halves.and_then(|(high, low)| Some(number(high)? << 32 | number(low)?));
@@ -52,7 +68,7 @@ impl Transaction {
             return Err(missing());
         }
         // The session only has its temporary objects as they are now.
-        self.temporaries = None;
+        (self.temporaries, self.checkpoint) = (None, None);
         self.this = Attempt::new(&self.database, None, &self.workspace, &base);
         (self.this.snapshot, self.this.held) = (Some(timestamp), Some(held));
         self.present_catalog = Some(present);

@@ -24,10 +24,12 @@ use super::load::write_blindly;
 use super::reads::Reads;
 use super::{Mark, Transaction};
 use crate::database::{LoadRecord, OpenRecord};
+use crate::locks::Waiter;
 use crate::mutant::{Mutant, planted};
 use crate::span::after;
 use crate::{
-    Change, Check, Condition, Database, Intent, Locks, Owner, Priority, Span, Stage, Staged, conflict,
+    Change, Check, Condition, Database, Intent, Locker, Locks, Obstacle, Owner, Priority, Span, Stage,
+    Staged, Timeouts, conflict,
 };
 
 /// The most changes in one call. Larger calls would hold up the writes of other clients.
@@ -48,9 +50,13 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The locks of a transaction.
 pub(super) struct Staging {
     record: OpenRecord,
-    attempts: u32,
+    /// The number under which it has last staged, and how often that was for a commit.
+    attempt: u32,
+    commits: u32,
     /// Whether the transaction has started over since it last staged.
     is_replaying: bool,
+    /// Whether statements rely on its locks, which then have to stay until the transaction ends.
+    is_relied_on: bool,
 }
 
 /// What the write that decides a staged commit has in place of the conditions and the changes of the transaction.
@@ -78,7 +84,10 @@ type Keys = BTreeMap<Bytes, (Check, Intent)>;
 struct Stager {
     database: Database,
     workspace: Workspace,
-    priority: Priority,
+    locker: Locker,
+    timeouts: Timeouts,
+    /// Its priority, unless it cannot yield.
+    priority: Option<Priority>,
     /// All that the calls have in common.
     stage: Stage,
 }
@@ -104,67 +113,119 @@ impl Calls<'_> {
 impl Transaction {
     /// Gives up the locks that it has kept for a replay. They must not stay while the session waits for its client.
     pub fn release_locks(&mut self) {
-        self.staging = None;
+        self.staging.take_if(|staging| !staging.is_relied_on);
+        self.turn = None;
+    }
+
+    pub(super) fn has_staged_locks(&self) -> bool {
+        self.staging.as_ref().is_some_and(|staging| staging.is_relied_on)
     }
 
     /// Gives up its locks after a conflict, if keeping them has not helped. A replay that has not even reached its commit
     /// may have met these very locks, as it does when it draws from a sequence that it goes on to restart.
     pub(super) fn count_conflict(&mut self) {
         self.staging.take_if(|staging| {
-            replace(&mut staging.is_replaying, true) && !planted(Mutant::ReplayKeepsLocksForEver)
-                || staging.attempts >= MAX_ATTEMPTS
+            let has_failed =
+                replace(&mut staging.is_replaying, true) && !planted(Mutant::ReplayKeepsLocksForEver);
+            !staging.is_relied_on && (has_failed || staging.commits >= MAX_ATTEMPTS)
         });
     }
 
     /// Forgets its locks if they have expired.
     pub(super) async fn check_locks(&mut self) -> Result<()> {
         if let Some(staging) = &self.staging
-            && self.database.priority_of(&staging.record.owner).await?.is_none()
+            && self.database.open_owner(&staging.record.owner).await?.is_none()
         {
+            self.has_lost_staged_locks |= staging.is_relied_on;
             self.staging = None;
         }
         Ok(())
     }
 
+    /// Returns what makes the calls of its next attempt, and opens its record if it has none.
+    async fn next_stager(
+        &mut self,
+        since: u64,
+        priority: Option<Priority>,
+        frees_space: bool,
+    ) -> Result<Stager> {
+        let locker = self.locker().0;
+        let staging = match &mut self.staging {
+            Some(staging) => staging,
+            None => {
+                // Whoever cannot yield counts as older than all that can.
+                let priority = priority.unwrap_or(Priority { age: 0, id: 0 });
+                let record = OpenRecord::create(&self.database, priority, locker.session(), frees_space);
+                let record = record.await.map_err(before_decision)?;
+                self.staging.insert(Staging {
+                    record,
+                    attempt: 0,
+                    commits: 0,
+                    is_replaying: false,
+                    is_relied_on: false,
+                })
+            }
+        };
+        staging.attempt = if planted(Mutant::ReplayKeepsItsAttempt) { 1 } else { staging.attempt + 1 };
+        staging.is_relied_on |= priority.is_none();
+        let (owner, session, attempt) = (staging.record.owner.clone(), locker.session(), staging.attempt);
+        Ok(Stager {
+            database: self.database.clone(),
+            workspace: self.workspace.clone(),
+            locker,
+            timeouts: self.rules.timeouts,
+            priority: priority.filter(|_| !staging.is_relied_on),
+            stage: Stage { owner, session, attempt, since, frees_space, locks: Locks::Spans(Vec::new()) },
+        })
+    }
+
+    /// Takes locks before its commit, which then last until the transaction ends.
+    pub(super) async fn stage_early(&mut self, locks: Locks, since: u64, waits: bool) -> Result<Staged> {
+        let stager = self.next_stager(since, None, true).await?;
+        if !waits {
+            return self.database.store().stage(Stage { locks, ..stager.stage }).await;
+        }
+        match stager.send(locks).await {
+            Ok((timestamp, has_conflict)) => Ok(Staged::Done { timestamp, has_conflict }),
+            Err(Stop::Fails(error)) => Err(error),
+            Err(Stop::Yields(_)) => {
+                Err(Error::internal("a transaction has given up locks that it relies on"))
+            }
+        }
+    }
+
     /// Does all that precedes the decision.
     pub(super) async fn stage(&mut self) -> Result<Decision> {
         let since = self.snapshot().await?;
-        let (priority, frees_space, spans) =
+        let (priority, frees_space, mut spans) =
             (self.priority_from(since), self.frees_space(), self.spans_to_lock()?);
+        let most = self.database.limits().key_bytes;
+        let earlier = Vec::from_iter(
+            self.this.earlier.reads.iter().map(|(span, since)| (span.clone().fit(most), *since)),
+        );
+        let tested = Vec::from_iter(spans.spans().map(|span| (span, since)).chain(earlier.iter().cloned()));
+        earlier.into_iter().for_each(|(span, _)| spans.add(span));
+        // Only a lack of memory merges spans that far, which would lock the transaction out of its own record.
+        if spans.overlap(&Span::prefix(keys::OWNERS)) {
+            return Err(error!(OUT_OF_MEMORY, "out of memory for the keys that the transaction has read"));
+        }
+        let spans = Vec::from_iter(spans.spans());
         self.release_claims();
         loop {
-            let (record, attempts) = match self.staging.take() {
-                Some(staging) => (staging.record, staging.attempts),
-                None => (
-                    OpenRecord::create(&self.database, priority, frees_space)
-                        .await
-                        .map_err(before_decision)?,
-                    0,
-                ),
-            };
-            let attempt = if planted(Mutant::ReplayKeepsItsAttempt) { 1 } else { attempts + 1 };
-            let stage = Stage {
-                owner: record.owner.clone(),
-                attempt,
-                since,
-                frees_space,
-                locks: Locks::Spans(Vec::new()),
-            };
-            let stager = Stager {
-                database: self.database.clone(),
-                workspace: self.workspace.clone(),
-                priority,
-                stage,
-            };
+            let stager = self.next_stager(since, Some(priority), frees_space).await?;
             let operations = self.database.limits().operations;
-            let result = self.stage_all(&stager, &spans).await;
-            let record =
-                &self.staging.insert(Staging { record, attempts: attempts + 1, is_replaying: false }).record;
+            let result = self.stage_all(&stager, &spans, &tested).await;
+            let staging =
+                self.staging.as_mut().ok_or_else(|| Error::internal("a staged commit has no record"))?;
+            (staging.commits, staging.is_replaying) = (staging.commits + 1, false);
+            let record = &staging.record;
             match result {
                 Ok(changed) => {
                     let condition = (!planted(Mutant::DecisionIgnoresRecord)).then(|| record.is_open());
-                    let change =
-                        (record.owner.record.clone(), Some(record.committed(attempt, changed.spans())));
+                    let change = (
+                        record.owner.record.clone(),
+                        Some(record.committed(staging.attempt, changed.spans())),
+                    );
                     return Ok(Decision { condition, change });
                 }
                 // The gateway has just learned that the nodes allow less, so the next attempt fits.
@@ -177,14 +238,14 @@ impl Transaction {
                 Err(Stop::Fails(error)) => return Err(before_decision(error)),
                 Err(Stop::Yields(older)) => {
                     self.staging = None;
-                    self.database.await_owner(&older, &self.workspace).await?;
+                    self.await_obstacle(Obstacle::Owner(older)).await?;
                 }
             }
         }
     }
 
     /// Returns the spans that it has read, apart from single keys, which become expected keys.
-    fn spans_to_lock(&mut self) -> Result<Vec<Span>> {
+    fn spans_to_lock(&mut self) -> Result<Reads> {
         let mut spans = Reads::new(MAX_SPANS, self.workspace.budget.reserve());
         for span in self.this.reads.spans() {
             if span.is_key() && self.this.expected.get(&span.start)?.is_none() {
@@ -193,16 +254,17 @@ impl Transaction {
                 spans.add(span.fit(self.database.limits().key_bytes));
             }
         }
-        // Only a lack of memory merges spans that far, which would lock the transaction out of its own record.
-        if spans.overlap(&Span::prefix(keys::OWNERS)) {
-            return Err(error!(OUT_OF_MEMORY, "out of memory for the keys that the transaction has read"));
-        }
-        Ok(spans.spans().filter(|span| span.start < span.end).collect())
+        Ok(spans)
     }
 
     /// Returns the spans in which it has staged changes.
-    async fn stage_all(&mut self, stager: &Stager, spans: &[Span]) -> Result<Reads, Stop> {
-        stager.lock_spans(spans).await?;
+    async fn stage_all(
+        &mut self,
+        stager: &Stager,
+        spans: &[Span],
+        tested: &[(Span, u64)],
+    ) -> Result<Reads, Stop> {
+        stager.lock_spans(spans, tested).await?;
         let mut calls = Calls { running: FuturesUnordered::new(), has_conflict: false };
         let (mut changed, mut bulk) = (Reads::new(LISTED_SPANS, self.workspace.budget.reserve()), Vec::new());
         let mut rest = Some(Span::prefix(keys::PREFIX));
@@ -311,8 +373,8 @@ fn note_changes(keys: &Keys, changed: &mut Reads) {
 }
 
 impl Stager {
-    /// Locks spans, and fails with a conflict if any key in them has changed since the snapshot.
-    async fn lock_spans(&self, spans: &[Span]) -> Result<(), Stop> {
+    /// Locks spans, and fails with a conflict if any key in a `tested` part of them has changed since its snapshot.
+    async fn lock_spans(&self, spans: &[Span], tested: &[(Span, u64)]) -> Result<(), Stop> {
         let mut locked_at = self.stage.since;
         for page in spans.chunks(PAGE_SPANS) {
             let page = if planted(Mutant::SpanIsNotLocked) {
@@ -322,13 +384,16 @@ impl Stager {
             };
             locked_at = locked_at.max(self.send(Locks::Spans(page)).await?.0);
         }
-        let spans = Vec::from_iter(spans.iter().filter(|_| !planted(Mutant::ReadsAreNotValidated)).cloned());
-        let checks = stream::iter(spans).map(|span| self.validate(span, locked_at)).buffer_unordered(AT_ONCE);
+        let tested =
+            Vec::from_iter(tested.iter().filter(|_| !planted(Mutant::ReadsAreNotValidated)).cloned());
+        let checks = stream::iter(tested)
+            .map(|(span, since)| self.validate(span, since, locked_at))
+            .buffer_unordered(AT_ONCE);
         Ok(checks.boxed().try_collect().await?)
     }
 
-    async fn validate(&self, span: Span, until: u64) -> Result<()> {
-        let (store, since) = (self.database.store(), self.stage.since);
+    async fn validate(&self, span: Span, since: u64, until: u64) -> Result<()> {
+        let store = self.database.store();
         let first = || store.each_change(span.clone(), since, until, |_| Ok(ControlFlow::Break(())));
         if self.persist(first).await?.is_break() { Err(conflict()) } else { Ok(()) }
     }
@@ -360,20 +425,28 @@ impl Stager {
     /// Takes locks, and returns from when they are held, and whether a check has failed.
     async fn send(&self, locks: Locks) -> Result<(u64, bool), Stop> {
         let stage = Stage { locks, ..self.stage.clone() };
+        let waiter = || Waiter::new(&self.locker, &self.workspace, self.timeouts);
+        // Without these, the holders of busy rows could take turns at keeping it out.
+        let mut turns = Vec::new();
         loop {
-            let other = match self.persist(|| self.database.store().stage(stage.clone())).await? {
+            match self.persist(|| self.database.store().stage(stage.clone())).await? {
                 Staged::Done { timestamp, has_conflict } => {
                     self.workspace.note_progress();
                     return Ok((timestamp, has_conflict));
                 }
-                Staged::Locked(other) => other,
-            };
-            let priority = self.persist(|| self.database.priority_of(&other)).await?;
-            if priority.is_some_and(|other| other < self.priority) && !planted(Mutant::YoungerWaitsWithLocks)
-            {
-                return Err(Stop::Yields(other));
+                Staged::Locked(Obstacle::Row(key, mode)) => {
+                    turns.push(self.persist(|| self.locker.await_turn(key.clone(), mode, waiter())).await?);
+                }
+                Staged::Locked(Obstacle::Owner(other)) => {
+                    let open = self.persist(|| self.database.open_owner(&other)).await?;
+                    if open.is_some_and(|open| Some(open.priority) < self.priority)
+                        && !planted(Mutant::YoungerWaitsWithLocks)
+                    {
+                        return Err(Stop::Yields(other));
+                    }
+                    self.persist(|| async { waiter().await_owner(&other).await }).await?;
+                }
             }
-            self.persist(|| self.database.await_owner(&other, &self.workspace)).await?;
         }
     }
 

@@ -26,6 +26,11 @@ impl Temporary {
     pub fn new(stamp: Stamp) -> Self {
         Self { needs_record: stamp.is_doubtful, has_read_record: false, is_adapted: false, stamp }
     }
+
+    /// Notes that the read of the record no longer counts.
+    pub fn forget_record(&mut self) {
+        self.has_read_record = false;
+    }
 }
 
 /// A revision whose commit is under way. If this is dropped, as when a job is canceled, the outcome is unknown.

@@ -46,6 +46,10 @@ impl Response {
         }
     }
 
+    pub fn is_failure(&self) -> bool {
+        matches!(self, Self::Failed(_))
+    }
+
     /// Returns whether it is an error that a serial execution without faults would not give.
     pub fn is_fault(&self) -> bool {
         matches!(self, Self::Failed(state) if ["08007", "40001", "54000", "57014", "58000"].contains(&&**state))

@@ -93,6 +93,8 @@ impl Data {
             Condition::Is(key, value) => self.get(key, self.latest).value == *value,
             Condition::Written(key, written) => self.get(key, self.latest).written == *written,
             Condition::BarrierAtMost(barrier) => self.barrier <= *barrier,
+            // The table of row locks has tested it.
+            Condition::Held(..) => true,
             Condition::Unchanged(span, since) => {
                 let versions = self.versions.range::<Bytes, _>(&span.start..&span.end);
                 *since >= self.oldest

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use sql_catalog::keys;
-use sql_txn::{Check, Condition, Intent, Locks, Owner, Span, Stage, Staged, Write};
+use sql_catalog::{RowMode, keys};
+use sql_txn::{Check, Condition, Intent, Locks, Obstacle, Owner, Span, Stage, Staged, Write};
 
 use super::data::Data;
+use super::row_locks::{RowLocks, conflicts};
 
 /// What one transaction whose record is open has locked.
 #[derive(Default)]
@@ -34,40 +35,41 @@ fn covers(span: &Span, key: &Bytes) -> bool {
     span.start <= *key && *key < span.end
 }
 
-fn is_change(intent: &Intent) -> bool {
-    matches!(intent, Intent::Put(_) | Intent::Delete)
+fn mode_of(intent: &Intent) -> RowMode {
+    match intent {
+        Intent::KeyShare => RowMode::KeyShare,
+        Intent::Share => RowMode::Share,
+        Intent::NoKeyUpdate | Intent::Put(_) => RowMode::NoKeyUpdate,
+        Intent::Update | Intent::Delete => RowMode::Update,
+    }
 }
 
-fn excludes(a: &Intent, b: &Intent) -> bool {
-    match (a, b) {
-        (Intent::KeyShare, other) | (other, Intent::KeyShare) => *other == Intent::Delete,
-        _ => is_change(a) || is_change(b),
-    }
+fn is_exclusive(intent: &Intent) -> bool {
+    mode_of(intent) > RowMode::Share
 }
 
 impl Held {
-    fn stops(&self, key: &Bytes, intent: &Intent) -> bool {
-        self.keys.get(key).is_some_and(|(.., held)| excludes(held, intent))
-            || is_change(intent) && self.spans.iter().any(|span| covers(span, key))
+    fn stops(&self, key: &Bytes, mode: RowMode) -> bool {
+        self.keys.get(key).is_some_and(|(.., held)| conflicts(mode_of(held), mode))
+            || mode > RowMode::Share && self.spans.iter().any(|span| covers(span, key))
     }
 
     fn has_change_in(&self, span: &Span) -> bool {
-        self.keys.range::<Bytes, _>(&span.start..&span.end).any(|(_, (.., intent))| is_change(intent))
+        self.keys.range::<Bytes, _>(&span.start..&span.end).any(|(_, (.., intent))| is_exclusive(intent))
     }
 
     fn stops_write(&self, write: &Write) -> bool {
         let stops_condition = |condition: &Condition| match condition {
             Condition::Unchanged(span, _) => self.has_change_in(span),
             Condition::Exists(key) | Condition::Is(key, _) | Condition::Written(key, _) => {
-                self.stops(key, &Intent::Share)
+                self.stops(key, RowMode::Share)
             }
-            Condition::BarrierAtMost(_) => false,
+            Condition::BarrierAtMost(_) | Condition::Held(..) => false,
         };
         write.conditions.iter().any(stops_condition)
-            || write
-                .changes
-                .iter()
-                .any(|(key, value)| self.stops(key, &value.clone().map_or(Intent::Delete, Intent::Put)))
+            || write.changes.iter().any(|(key, value)| {
+                self.stops(key, mode_of(&value.clone().map_or(Intent::Delete, Intent::Put)))
+            })
     }
 }
 
@@ -75,6 +77,12 @@ impl LockTable {
     /// Returns a transaction whose lock is in the way of a write.
     pub fn blocker(&self, write: &Write) -> Option<Owner> {
         self.open.iter().find(|(_, held)| held.stops_write(write)).map(|(owner, _)| owner.clone())
+    }
+
+    /// Returns a transaction whose lock is in the way of a row lock. A staged insert leaves open whether the key exists.
+    pub fn blocker_of_lock(&self, key: &Bytes, mode: RowMode, data: &Data) -> Option<Owner> {
+        let mode = if data.get(key, data.latest).value.is_none() { mode.max(RowMode::Share) } else { mode };
+        self.open.iter().find(|(_, held)| held.stops(key, mode)).map(|(owner, _)| owner.clone())
     }
 
     /// Returns the write with the changes that it commits, and the keys that were tested for them, if it is a decision.
@@ -93,7 +101,7 @@ impl LockTable {
                 match intent {
                     Intent::Put(value) => write.changes.push((key.clone(), Some(value.clone()))),
                     Intent::Delete => write.changes.push((key.clone(), None)),
-                    Intent::KeyShare | Intent::Share => {
+                    Intent::KeyShare | Intent::Share | Intent::NoKeyUpdate | Intent::Update => {
                         write.conditions.push(Condition::Unchanged(Span::key(key.clone()), u64::MAX))
                     }
                 }
@@ -136,15 +144,34 @@ impl LockTable {
         self.open.entry(owner.clone()).and_modify(|held| held.expires = now + held.lifetime);
     }
 
-    pub fn stage(&mut self, Stage { owner, attempt, since, locks, .. }: Stage, data: &mut Data) -> Staged {
+    pub fn stage(
+        &mut self,
+        Stage { owner, session, attempt, since, locks, .. }: Stage,
+        data: &mut Data,
+        rows: &RowLocks,
+    ) -> Staged {
+        let needed = |key: &Bytes, check: Check, intent: &Intent| match check {
+            Check::None => mode_of(intent),
+            Check::Exists if data.get(key, data.latest).value.is_some() => mode_of(intent),
+            _ => mode_of(intent).max(RowMode::Share),
+        };
         let is_in_the_way = |held: &Held| match &locks {
-            Locks::Keys(keys) => keys.iter().any(|(key, _, intent)| held.stops(key, intent)),
+            Locks::Keys(keys) => {
+                keys.iter().any(|(key, check, intent)| held.stops(key, needed(key, *check, intent)))
+            }
             Locks::Spans(spans) => spans.iter().any(|span| held.has_change_in(span)),
         };
         if let Some((other, _)) =
             self.open.iter().find(|(other, held)| **other != owner && is_in_the_way(held))
         {
-            return Staged::Locked(other.clone());
+            return Staged::Locked(Obstacle::Owner(other.clone()));
+        }
+        if let Locks::Keys(keys) = &locks
+            && let Some((key, mode)) =
+                (keys.iter().map(|(key, check, intent)| (key, needed(key, *check, intent))))
+                    .find(|(key, mode)| rows.stops(key, *mode, session))
+        {
+            return Staged::Locked(Obstacle::Row(key.clone(), mode));
         }
         // The locks of a record that has expired hold nobody up.
         let (mut lost, mut has_conflict) = (Held::default(), false);
@@ -160,9 +187,20 @@ impl LockTable {
                         Check::Exists => data.holds(&Condition::Exists(key.clone())),
                         Check::Absent => data.holds(&Condition::Is(key.clone(), None)),
                     };
-                    if held.keys.get(&key).is_none_or(|(earlier, ..)| *earlier < attempt) {
-                        held.keys.insert(key, (attempt, intent));
-                    }
+                    let intent = match held.keys.get(&key) {
+                        Some((earlier, _)) if *earlier >= attempt => continue,
+                        Some((_, old))
+                            if mode_of(old) > mode_of(&intent) && !matches!(intent, Intent::Put(_)) =>
+                        {
+                            match mode_of(old) {
+                                RowMode::Update => Intent::Update,
+                                RowMode::NoKeyUpdate => Intent::NoKeyUpdate,
+                                _ => Intent::Share,
+                            }
+                        }
+                        _ => intent,
+                    };
+                    held.keys.insert(key, (attempt, intent));
                 }
             }
         }

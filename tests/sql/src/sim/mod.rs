@@ -17,12 +17,14 @@ mod growth;
 #[cfg(test)]
 mod idle_cursors;
 mod in_process;
+mod locking;
 mod locks;
 mod notifications;
 mod pair;
 mod peers;
 mod reads;
 mod recovery;
+mod row_locks;
 #[cfg(test)]
 mod schedules;
 #[cfg(test)]
@@ -153,6 +155,9 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
         let run = Run { seed, cluster: Cluster::new(seed), history, tickets, started, sessions, deaths };
         run.cluster.clock.run(run.all());
         workload::schedule(seed).into_iter().for_each(|schedule| schedule());
+        if workload::is_about_levels(seed) {
+            locking::workload::run(seed);
+        }
         if workload::is_about_counters(seed) { recovery::run(seed).map(|()| run) } else { Ok(run) }
     });
     let Run { cluster, history, tickets, deaths, .. } = run.map_err(|_| "the run has panicked")??;

@@ -114,6 +114,24 @@ impl Store for Counting {
         self.link.resolve(owner, span)
     }
 
+    fn lock(&self, request: sql_txn::LockRequest) -> BoxFuture<'_, Result<Result<sql_txn::Locked, Owner>>> {
+        request.keys.iter().filter(|_| request.since == 0).for_each(|(key, _)| self.count(key));
+        self.link.lock(request)
+    }
+
+    fn renew(&self, locks: Vec<(Bytes, u64)>) -> BoxFuture<'_, Result<Vec<sql_txn::Renewal>>> {
+        self.link.renew(locks)
+    }
+
+    fn unlock(
+        &self,
+        session: u64,
+        numbers: std::ops::Range<u64>,
+        key: Bytes,
+    ) -> BoxFuture<'_, Result<Option<Bytes>>> {
+        self.link.unlock(session, numbers, key)
+    }
+
     fn hold(&self, timestamp: u64, duration: Duration) -> BoxFuture<'_, Result<u64>> {
         self.link.hold(timestamp, duration)
     }

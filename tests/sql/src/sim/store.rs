@@ -1,6 +1,7 @@
 //! A model of the cluster, with tiny limits and with everything that can go wrong on the way to it.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ use rand::{RngExt, SeedableRng};
 use sql_catalog::{Progress, keys};
 use sql_spill::{MemoryDisk, Scratch};
 use sql_txn::{
-    ChangesPage, Condition, Event, Intent, Limits, Locks, Moment, Outcome, Owner, Page, Priority, Read, Span,
-    Stage, Staged, Store, Swap, Write, too_large,
+    ChangesPage, Condition, Event, Intent, Limits, LockRequest, Locked, Locks, Moment, Obstacle, OnLocked,
+    Outcome, Owner, Page, Priority, Read, Renewal, Span, Stage, Staged, Store, Swap, Write, too_large,
 };
 use sql_types::{Result, error};
 
 use super::clock::Clock;
 use super::data::Data;
 use super::locks::LockTable;
+use super::row_locks::RowLocks;
 use super::watches::{self, Watches};
 
 /// How long a claim lasts.
@@ -39,6 +41,7 @@ pub struct State {
     pub id: u64,
     pub data: Data,
     pub locks: LockTable,
+    pub row_locks: RowLocks,
     pub watches: Watches,
     pub limits: Limits,
     /// The limits of the scratch space that a new gateway gets, and the spaces of all gateways.
@@ -128,18 +131,37 @@ impl State {
 
     fn apply(&mut self, write: Write, sender: Option<usize>, now: Duration) -> Outcome {
         if let Some(owner) = self.locks.blocker(&write) {
-            return Outcome::Locked(owner);
+            return Outcome::Locked(Obstacle::Owner(owner));
+        }
+        if let Some((key, mode)) = self.row_locks.blocker(&write) {
+            return Outcome::Locked(Obstacle::Row(key, mode));
+        }
+        if self.row_locks.has_lost_any(&write) {
+            return Outcome::Rejected;
         }
         let write = self.locks.with_staged(write);
         let outcome = self.data.write(&write);
         self.end_claim(write.priority);
         if let Outcome::Applied(timestamp) = outcome {
+            self.row_locks.commit(&write);
             self.locks.note(&write, timestamp, now);
             self.watches.note(&write, now);
             let committed = self.committed_by(&write, sender);
             self.commits.extend(committed.map(|transaction| (transaction, timestamp)));
         }
         outcome
+    }
+
+    /// Serves a request for row locks without waiting. If it `is_cut`, a range ends after its first key.
+    fn lock(&mut self, request: &LockRequest, is_cut: bool, now: Duration) -> Result<Locked, Owner> {
+        let blocker = |(key, mode): &(Bytes, _)| self.locks.blocker_of_lock(key, *mode, &self.data);
+        if let Some(owner) = blocker(&request.keys[0]) {
+            return Err(owner);
+        }
+        let count =
+            if is_cut { 1 } else { request.keys.iter().take_while(|key| blocker(key).is_none()).count() };
+        self.data.latest += u64::from(self.is_split);
+        Ok(self.row_locks.take(request, count, &self.data, now + 2 * self.limits.silence))
     }
 
     /// Lets timestamps get too old as the retention and the holds say.
@@ -163,6 +185,7 @@ impl Cluster {
             id: 1,
             data: Data::default(),
             locks: LockTable::default(),
+            row_locks: RowLocks::default(),
             watches: Watches::default(),
             limits: Limits::default(),
             scratch: sql_spill::Limits::new(u64::MAX),
@@ -202,6 +225,7 @@ impl Cluster {
         while let Some(expiry) = state.locks.expiry(now).or_else(|| state.watches.expiry(now)) {
             state.apply(expiry, None, now);
         }
+        state.row_locks.expire(now);
         state.collect_garbage(now);
         state
     }
@@ -485,7 +509,7 @@ impl Store for Link {
                 if state.is_full && has_puts && !stage.frees_space {
                     return Err(error!(DISK_FULL, "the disks are full"));
                 }
-                Ok(state.locks.stage(stage, &mut state.data))
+                Ok(state.locks.stage(stage, &mut state.data, &state.row_locks))
             });
             let staged = staged.await?;
             if self.cluster.fault(0.01) { Err(error!(SYSTEM_ERROR, "the response was lost")) } else { staged }
@@ -499,6 +523,51 @@ impl Store for Link {
 
     fn resolve(&self, owner: Owner, span: Span) -> BoxFuture<'_, Result<Option<Span>>> {
         Box::pin(self.read(None, move |state, _| state.locks.resolve(&owner, span, state.limits.operations)))
+    }
+
+    fn lock(&self, request: LockRequest) -> BoxFuture<'_, Result<Result<Locked, Owner>>> {
+        assert!(request.keys.len() <= self.limits().operations, "too many keys are locked at once");
+        Box::pin(async move {
+            self.request().await?;
+            let clock = &self.cluster.clock;
+            let until = clock.now()
+                + if let OnLocked::Wait(patience) = request.on_locked { patience } else { Duration::ZERO };
+            let (crashes, is_cut) = (self.cluster.fault(0.005), self.cluster.fault(0.2));
+            if crashes {
+                let key = &request.keys[0].0;
+                self.cluster.state().row_locks.crash(keys::storage_prefix_of(key).unwrap_or(key));
+            }
+            let response = loop {
+                let response = self.cluster.state().lock(&request, is_cut, clock.now());
+                if clock.now() >= until || !response.as_ref().is_ok_and(|locked| locked.rows.is_empty()) {
+                    break response;
+                }
+                clock.sleep((until - clock.now()).min(Duration::from_millis(2))).await;
+            };
+            self.travel().await;
+            if self.cluster.fault(0.002) {
+                Err(error!(SYSTEM_ERROR, "the response was lost"))
+            } else {
+                Ok(response)
+            }
+        })
+    }
+
+    fn renew(&self, locks: Vec<(Bytes, u64)>) -> BoxFuture<'_, Result<Vec<Renewal>>> {
+        let count = if self.cluster.fault(0.2) { 1 } else { locks.len() };
+        Box::pin(self.read(None, move |state, _| {
+            let expires = self.cluster.clock.now() + 2 * state.limits.silence;
+            locks.iter().take(count).map(|(key, grant)| state.row_locks.renew(key, *grant, expires)).collect()
+        }))
+    }
+
+    /// On a split cluster, each key is in a range of its own.
+    fn unlock(&self, session: u64, numbers: Range<u64>, key: Bytes) -> BoxFuture<'_, Result<Option<Bytes>>> {
+        Box::pin(self.read(None, move |state, _| {
+            let is_split = state.is_split;
+            state.row_locks.unlock(session, &numbers, |locked| !is_split || *locked == key);
+            is_split.then(|| Span::key(key).end)
+        }))
     }
 
     /// Faults make timestamps too old all the same: a hold may be lost, so no result may depend on it.

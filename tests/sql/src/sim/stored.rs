@@ -47,7 +47,9 @@ pub fn check_tidy(data: &Data) -> Result<(), String> {
     }
     let prefixes = tables(&catalog).flat_map(|table| {
         let storages = table.storages().chain([keys::storage_of_chunks(table.primary.storage)]);
-        storages.map(|storage| keys::storage_prefix(table.id, storage))
+        storages
+            .map(|storage| keys::storage_prefix(table.id, storage))
+            .chain([keys::moved(table.id).to_vec()])
     });
     let prefixes = Vec::from_iter(prefixes);
     let keys = [

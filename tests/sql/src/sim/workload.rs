@@ -426,6 +426,30 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Session(Session::ListenerGetsEarlierNotifications | Session::ReplayKeepsNotifications) => {
             Some(LOADS)
         }
+        Bug::Exec(
+            Exec::ChangedRowIsNotRechecked
+            | Exec::LostKeyIsNotLocked
+            | Exec::ChildrenAreNotLocked
+            | Exec::UpsertLocksNoRow,
+        )
+        | Bug::Txn(
+            Txn::CommitIgnoresRowLocks
+            | Txn::CommitIgnoresSessionLocks
+            | Txn::ReaderIgnoresLostLock
+            | Txn::PhantomDeadlock
+            | Txn::AllAreVictims
+            | Txn::SharedLockEndsUnderUsers
+            | Txn::ReplayCountsLocksAgain
+            | Txn::WrittenTableMayChange
+            | Txn::LockedRowIsNotRead
+            | Txn::MovedRowIsSkipped
+            | Txn::ConstraintReadsSnapshot
+            | Txn::WaiterKeepsSnapshot
+            | Txn::TableLockMissesOptimists
+            | Txn::TableLockKeepsVersion
+            | Txn::SchemaChangeTakesNoLock
+            | Txn::LostTableLockCommits,
+        ) => Some(PARENTS),
         _ => None,
     };
     let seeds = (0..u64::MAX).filter(move |seed| kind.is_none_or(|kind| mix(*seed)[0] == kind));
@@ -447,12 +471,18 @@ pub fn schedule(seed: u64) -> Option<fn()> {
     let all =
         [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES), (LARGE, staging::SCHEDULES)];
     let all = all.into_iter().chain([
+        (PARENTS, super::locking::SCHEDULES),
         (SWAPS, super::databases::SCHEDULES),
         (GROUPS, super::peers::SCHEDULES),
         (LOADS, super::notifications::SCHEDULES),
     ]);
     let (_, schedules) = all.into_iter().find(|(kind, _)| mix(seed)[0] == *kind)?;
     Some(schedules[(seed / MIXES.len() as u64 % schedules.len() as u64) as usize])
+}
+
+/// Returns whether the run with this seed goes on to the levels below SERIALIZABLE.
+pub fn is_about_levels(seed: u64) -> bool {
+    [PARENTS, INSERTS].contains(&mix(seed)[0])
 }
 
 fn mix(seed: u64) -> &'static [&'static [&'static str]] {

@@ -149,8 +149,8 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         xact_start: TIMESTAMPTZ = session.transaction_start.filter(|_| is_shown).map(Value::Timestamp),
         query_start: TIMESTAMPTZ = session.query_start.filter(|_| is_shown).map(Value::Timestamp),
         state_change: TIMESTAMPTZ = is_shown.then_some(Value::Timestamp(session.state_change)),
-        wait_event_type: TEXT = waits.then_some("Client"),
-        wait_event: TEXT = waits.then_some("ClientRead"),
+        wait_event_type: TEXT = if is_shown && session.awaited.is_some() { Some("Lock") } else { waits.then_some("Client") },
+        wait_event: TEXT = session.awaited.as_deref().filter(|_| is_shown).or(waits.then_some("ClientRead")),
         state: TEXT = is_shown.then_some(match session.state {
             SessionState::Active => "active",
             SessionState::Idle => "idle",
@@ -164,6 +164,25 @@ pub(in crate::tables) static TABLES: &[SystemTable] = &[
         backend_type: TEXT = is_shown.then_some("client backend"),
     })
     .about(Topic::Sessions),
+    table!("pg_locks", 12073, |scope| for lock in scope.environment.locks() => {
+        locktype: TEXT = &lock.kind,
+        database: OID = lock.database,
+        relation: OID = lock.table,
+        page: INT4 = NULL,
+        tuple: INT2 = NULL,
+        virtualxid: TEXT = NULL,
+        transactionid: OID = NULL,
+        classid: OID = lock.key.map(|(_, bits)| (bits >> 32) as Oid),
+        objid: OID = lock.key.map(|(_, bits)| bits as Oid),
+        objsubid: INT2 = lock.key.map(|(arguments, _)| i32::from(arguments)),
+        virtualtransaction: TEXT = &format!("{}/0", lock.process_id),
+        pid: INT4 = lock.process_id,
+        mode: TEXT = &lock.mode,
+        granted: BOOL = lock.is_granted,
+        fastpath: BOOL = false,
+        waitstart: TIMESTAMPTZ = NULL,
+    })
+    .about(Topic::Locks),
     table!("pg_prepared_statements", 12095, |scope| for statement in scope.environment.prepared_statements() => {
         name: TEXT = &statement.name,
         statement: TEXT = &statement.text,

@@ -1,0 +1,102 @@
+//! `LOCK TABLE`, and the locks that schema changes take.
+
+use pg_query::NodeEnum;
+use pg_query::protobuf::{AlterTableType, ConstrType, LockStmt, Node};
+use sql_catalog::{Catalog, IfLocked, Kind, Object, Privileges, TableMode};
+use sql_functions::Environment;
+use sql_system::Found;
+use sql_types::{Error, Oid, Result, bail};
+
+use super::contents;
+use super::control::needs_block;
+use crate::Session;
+use crate::session::Block;
+
+impl Session {
+    pub(super) async fn lock_tables(&mut self, statement: &LockStmt) -> Result<&'static str> {
+        if self.state.block == Block::None {
+            return Err(needs_block("LOCK TABLE"));
+        }
+        let mode = usize::try_from(statement.mode - 1).ok().and_then(|at| TableMode::ALL.get(at).copied());
+        let mode = mode.ok_or_else(|| Error::internal("LOCK TABLE has no mode"))?;
+        let if_locked = if statement.nowait { IfLocked::Fail } else { IfLocked::Wait };
+        let (scope, has_queried) = (self.scope()?, self.state.has_queried);
+        let catalog = scope.catalog();
+        for node in &statement.relations {
+            let NodeEnum::RangeVar(name) = contents(node)? else { continue };
+            let name = sql_bind::relation_name(name, &scope)?;
+            let id = match (sql_system::find_relation(catalog, scope.search_path(), &name)?, &name.schema) {
+                (Some(Found::User(Kind::Table | Kind::View, id)), _) => id,
+                (Some(Found::User(..)), _) => {
+                    bail!(WRONG_OBJECT_TYPE, "cannot lock relation \"{}\"", name.name)
+                }
+                (Some(Found::System(_)), _) => return Err(Error::unsupported("locking a system table")),
+                (None, Some(schema)) if catalog.schema_named(schema, scope.search_path()).is_none() => {
+                    bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
+                }
+                (None, Some(schema)) => {
+                    bail!(UNDEFINED_TABLE, "relation \"{schema}.{}\" does not exist", name.name)
+                }
+                (None, None) => bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", name.name),
+            };
+            catalog
+                .object(id)
+                .and_then(Object::schema)
+                .map(|schema| catalog.require(scope.role, schema, Privileges::USAGE))
+                .transpose()?;
+            for (table, name) in tables_of(id, scope.role, mode, catalog)? {
+                if !self.transaction()?.lock_table(table, mode, if_locked, has_queried).await? {
+                    bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on relation \"{name}\"");
+                }
+            }
+        }
+        Ok("LOCK TABLE")
+    }
+}
+
+/// Returns the ids and the names of the tables that locking a relation locks. The owner of a view needs the privileges on
+/// its sources.
+fn tables_of(id: Oid, role: Oid, mode: TableMode, catalog: &Catalog) -> Result<Vec<(Oid, &str)>> {
+    let any_of = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
+    let any_of = match mode {
+        TableMode::AccessShare => any_of | Privileges::INSERT | Privileges::SELECT,
+        TableMode::RowShare | TableMode::RowExclusive => any_of | Privileges::INSERT,
+        _ => any_of,
+    };
+    let (mut tables, mut seen, mut pending) =
+        (Vec::new(), std::collections::BTreeSet::new(), vec![(id, role)]);
+    while let Some((id, role)) = pending.pop() {
+        catalog.require(role, id, any_of)?;
+        match catalog.object(id).filter(|_| seen.insert(id)) {
+            Some(Object::Table(table)) => tables.push((id, table.name.as_str())),
+            Some(Object::View(view)) => {
+                pending.extend(view.sources.iter().rev().map(|source| (source.id, view.access.owner)))
+            }
+            _ => {}
+        }
+    }
+    Ok(tables)
+}
+
+/// Returns the mode in which a schema change locks the tables that it changes. It always keeps writers out.
+pub(super) fn mode_of_change(node: &Node) -> TableMode {
+    let spares_readers = |command: &Node| match &command.node {
+        Some(NodeEnum::AlterTableCmd(command)) => {
+            match command.def.as_ref().and_then(|def| def.node.as_ref()) {
+                Some(NodeEnum::Constraint(constraint)) => constraint.contype() == ConstrType::ConstrForeign,
+                _ => command.subtype() == AlterTableType::AtValidateConstraint,
+            }
+        }
+        _ => false,
+    };
+    match &node.node {
+        Some(NodeEnum::AlterTableStmt(statement)) if !statement.cmds.iter().all(spares_readers) => {
+            TableMode::AccessExclusive
+        }
+        Some(NodeEnum::DropStmt(statement)) if !statement.concurrent => TableMode::AccessExclusive,
+        Some(NodeEnum::TruncateStmt(_) | NodeEnum::RenameStmt(_) | NodeEnum::AlterObjectSchemaStmt(_)) => {
+            TableMode::AccessExclusive
+        }
+        _ => TableMode::ShareRowExclusive,
+    }
+}

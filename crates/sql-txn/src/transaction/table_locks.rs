@@ -1,0 +1,161 @@
+//! The table locks of a transaction.
+//!
+//! A table has a key for each of the three weak modes, which their users share, and one for the strong modes. A strong lock
+//! takes that, and then the keys of the weak modes that it conflicts with, the weakest first. A weak mode includes the
+//! weaker ones. So a transaction that a strong lock waits for can go on to any weak mode.
+//!
+//! No commit tests these keys, which lie in another range. Instead, whoever relies on a strong lock changes the version of
+//! the catalog under it, and a transaction has its table locks vouched for before it commits with a later version.
+
+use bytes::Bytes;
+use sql_catalog::{IfLocked, Object, RowMode, TableMode, keys};
+use sql_types::{Oid, Result};
+
+use super::{Isolation, Mark, Transaction};
+use crate::locks::{Kind, Wish};
+use crate::mutant::{Mutant, planted};
+use crate::{Span, conflict};
+
+/// Returns the keys that a mode takes, in their order, each with its mode in the store.
+fn locks_for(table: Oid, mode: TableMode) -> Vec<(Bytes, RowMode)> {
+    use TableMode::*;
+    let excluded: &[TableMode] = match mode {
+        AccessShare | RowShare | RowExclusive => {
+            return vec![(keys::table_lock(table, mode), RowMode::Share)];
+        }
+        ShareUpdateExclusive => &[ShareUpdateExclusive],
+        Share | ShareRowExclusive => &[ShareUpdateExclusive, RowExclusive],
+        Exclusive => &[ShareUpdateExclusive, RowShare, RowExclusive],
+        AccessExclusive => &[ShareUpdateExclusive, AccessShare, RowShare, RowExclusive],
+    };
+    excluded.iter().map(|mode| (keys::table_lock(table, *mode), RowMode::Update)).collect()
+}
+
+impl Transaction {
+    /// Returns whether other sessions know a table.
+    fn is_public(&self, table: Oid) -> bool {
+        !self.this.base.is_temporary(table) && matches!(self.this.base.object(table), Some(Object::Table(_)))
+    }
+
+    /// Takes the weak locks of a statement, if its level is below SERIALIZABLE. That rarely needs a call of the store.
+    pub async fn use_tables(&mut self, tables: &[(Oid, TableMode)]) -> Result<()> {
+        if !self.is_weak() {
+            return Ok(());
+        }
+        for &(table, mode) in tables {
+            let ((locker, number), key) = (self.locker(), keys::table_lock(table, mode));
+            let stronger = &TableMode::ALL[mode as usize + 1..=TableMode::RowExclusive as usize];
+            if locker.uses(&key)
+                || stronger.iter().any(|mode| locker.uses(&keys::table_lock(table, *mode)))
+                || !self.is_public(table)
+            {
+                continue;
+            }
+            let version = match locker.join(&key, number) {
+                Some(version) => version,
+                None => Box::pin(locker.share(&key, number, self.waiter(&locker))).await?,
+            };
+            self.tables_vouched = self.tables_vouched.min(version);
+            // A statement that has queued must not go on with the plan that it had before.
+            let cached = self.database.latest_catalog();
+            let is_stale = cached.version() > self.this.base.version() && !self.fits(&cached);
+            if is_stale && (self.rules.isolation == Isolation::ReadCommitted || self.this.snapshot.is_none())
+            {
+                return Err(conflict());
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a lock in the name of its session. Returns whether that was new, or `None` if it is not to be waited for and
+    /// another transaction is in the way.
+    async fn take_table(&mut self, table: Oid, mode: TableMode, if_locked: IfLocked) -> Result<Option<bool>> {
+        let ((locker, number), mut is_new) = (self.locker(), false);
+        self.tables_vouched = self.tables_vouched.min(self.database.latest_catalog().version());
+        locker.note_table(number, table, mode, false);
+        for (key, mode) in locks_for(table, mode) {
+            if locker.holding(&key, Kind::Table, mode).is_some() {
+                continue;
+            }
+            if mode == RowMode::Update {
+                self.database.hand_back(&key).await?;
+            }
+            let wish = Wish { if_locked, ..Wish::new(number, Kind::Table, mode) };
+            let Some(locked) = locker.take(&[key], wish, self.waiter(&locker)).await? else {
+                return Ok(None);
+            };
+            self.database.catalogs().catch_up_with(locked.moment).await?;
+            is_new = true;
+        }
+        locker.note_table(number, table, mode, true);
+        Ok(Some(is_new))
+    }
+
+    /// Runs `LOCK TABLE` for one table. Returns false if it is not to wait, and another transaction is in the way. Unless the
+    /// transaction `has_queried`, its snapshot is yet to be chosen.
+    pub async fn lock_table(
+        &mut self,
+        table: Oid,
+        mode: TableMode,
+        if_locked: IfLocked,
+        has_queried: bool,
+    ) -> Result<bool> {
+        if !self.is_public(table) {
+            return Ok(true);
+        }
+        let Some(is_new) = self.take_table(table, mode, if_locked).await? else { return Ok(false) };
+        // SERIALIZABLE takes no locks for its writes.
+        if mode >= TableMode::Share
+            && !planted(Mutant::TableLockMissesOptimists)
+            && !self.lock_span(Span::prefix(keys::table_prefix(table)), if_locked == IfLocked::Wait).await?
+        {
+            return Ok(false);
+        }
+        if is_new && mode > TableMode::RowExclusive && !planted(Mutant::TableLockKeepsVersion) {
+            self.database.raise_version().await?;
+        }
+        if !has_queried && self.present_catalog.is_none() {
+            self.this.is_snapshot_provisional = true;
+        } else if !self.is_weak() && self.present_catalog.is_none() {
+            self.this.locked_at = self.database.catalogs().probe().await?.timestamp;
+        }
+        Ok(true)
+    }
+
+    /// Waits for the transactions that use the tables which it has changed after a mark, or at all, and keeps new ones out.
+    /// Returns whether it has taken a lock for that.
+    pub(super) async fn take_changed_tables(&mut self, after: Option<Mark>, mode: TableMode) -> Result<bool> {
+        if !self.rules.has_weak_neighbours || planted(Mutant::SchemaChangeTakesNoLock) {
+            return Ok(false);
+        }
+        let mut is_new = false;
+        for (tables, mode) in self.changed_after(after).into_iter().zip([mode, TableMode::ShareRowExclusive])
+        {
+            for table in tables {
+                is_new |= self.is_public(table)
+                    && self.take_table(table, mode, IfLocked::Wait).await? == Some(true);
+            }
+        }
+        Ok(is_new)
+    }
+
+    /// Locks the tables that a schema change has changed after a mark. It fails with a conflict if the statement has to run
+    /// again, because of what their users have committed meanwhile.
+    pub async fn lock_changed_tables(&mut self, after: Mark, mode: TableMode) -> Result<()> {
+        if self.take_changed_tables(Some(after), mode).await? {
+            let now = self.database.catalogs().probe().await?.timestamp;
+            self.refresh(now).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes sure that its table locks were still held after the version of its catalog was committed.
+    pub(super) async fn vouch_for_tables(&mut self) -> Result<()> {
+        let version = self.this.base.version();
+        if self.tables_vouched < version && !planted(Mutant::LostTableLockCommits) {
+            Box::pin(self.vouch_for_locks(Some(Kind::Table))).await?;
+            self.tables_vouched = version;
+        }
+        Ok(())
+    }
+}

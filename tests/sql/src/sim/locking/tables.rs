@@ -1,0 +1,83 @@
+//! Schedules with table locks.
+
+use super::{behind, done, with_clients};
+use crate::sim::pair::{failed, rows};
+
+/// What the keys of all table locks begin with.
+const TABLE_LOCKS: &[u8] = b"\xffsql/x";
+
+pub fn schema_change_waits_for_users() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "BEGIN; SELECT FROM t").await;
+        // The reader goes on to write, although the schema change waits for it.
+        let response =
+            behind(site, (&mut b, "ALTER TABLE t ALTER n TYPE text"), (&mut a, "UPDATE t SET n = 5; COMMIT"))
+                .await;
+        assert_eq!(response, done(&["ALTER TABLE"]));
+        rows(&mut a, "BEGIN; INSERT INTO t VALUES (4, '5')").await;
+        assert_eq!(
+            behind(site, (&mut b, "CREATE INDEX ON t (n)"), (&mut a, "COMMIT")).await,
+            done(&["CREATE INDEX"])
+        );
+        // A statement that has queued is planned again.
+        rows(&mut b, "BEGIN; ALTER TABLE t DROP n").await;
+        assert_eq!(
+            behind(site, (&mut a, "TABLE t"), (&mut b, "COMMIT")).await,
+            done(&["1", "2", "3", "4", "SELECT 4"])
+        );
+    });
+}
+
+pub fn writer_notices_schema_change_that_took_no_lock() {
+    with_clients(async |_, [mut a, mut b, _]| {
+        rows(&mut b, "SET kv.minimum_isolation = serializable").await;
+        rows(&mut a, "BEGIN; INSERT INTO t VALUES (4, 0)").await;
+        rows(&mut b, "CREATE INDEX ON t (n)").await;
+        assert_eq!(a.run("COMMIT", None).await, failed("40001"));
+        rows(&mut a, "BEGIN; INSERT INTO t VALUES (4, 0)").await;
+        rows(&mut b, "CREATE TABLE unrelated ()").await;
+        rows(&mut a, "COMMIT").await;
+    });
+}
+
+pub fn table_lock_stops_writers_of_every_level() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        for level in ["READ COMMITTED", "SERIALIZABLE"] {
+            rows(&mut b, &format!("SET default_transaction_isolation = '{level}'")).await;
+            rows(&mut a, "BEGIN; LOCK t IN SHARE MODE").await;
+            rows(&mut b, "TABLE t").await;
+            let response =
+                behind(site, (&mut b, "UPDATE t SET n = n + 1"), (&mut a, "UPDATE t SET n = n * 2; COMMIT"))
+                    .await;
+            assert_eq!(response, done(&["UPDATE 3"]));
+        }
+        assert_eq!(rows(&mut a, "BEGIN; SELECT max(n) FROM t").await, ["BEGIN", "3"]);
+        assert_eq!(b.run("BEGIN; LOCK t NOWAIT", None).await, failed("55P03"));
+        rows(&mut a, "COMMIT").await;
+        rows(&mut b, "ROLLBACK; BEGIN; LOCK t NOWAIT; COMMIT").await;
+    });
+}
+
+pub fn lost_table_lock_fails_its_transaction() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "CREATE TABLE gate ()").await;
+        rows(&mut a, "BEGIN; LOCK gate; UPDATE t SET n = 1 WHERE id = 1").await;
+        site.cluster.state().row_locks.crash(TABLE_LOCKS);
+        rows(&mut b, "BEGIN; LOCK gate; UPDATE t SET n = 1 WHERE id = 2; COMMIT").await;
+        assert_eq!(a.run("COMMIT", None).await, failed("40001"));
+    });
+}
+
+#[test]
+fn repeatable_read_takes_its_snapshot_after_its_table_lock() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "BEGIN; UPDATE t SET n = 1").await;
+        behind(
+            site,
+            (&mut b, "BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK t IN SHARE MODE"),
+            (&mut a, "COMMIT"),
+        )
+        .await;
+        assert_eq!(rows(&mut b, "SELECT sum(n) FROM t").await, ["3"]);
+    });
+}
