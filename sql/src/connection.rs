@@ -128,6 +128,7 @@ async fn admit<'a>(
     socket.send(&startup.negotiation()).await?;
     let identify = async {
         let role = authenticate(startup.user()?, socket, shared).await?;
+        socket.send(&Response::AuthenticationOk.to_vec()).await?;
         let database = shared.database.latest_catalog().admit(role.id, startup.database()?)?;
         Ok::<_, Error>((role, database, shared.gateway.new_process_id().await?))
     };
@@ -142,7 +143,8 @@ async fn admit<'a>(
         )
     })?;
     let login = handshake::login(startup, &role, database, socket, process_id)?;
-    socket.send(&handshake::welcome(&login)).await?;
+    let key = Response::BackendKeyData { process_id, secret: login.secret.unwrap_or_default() }.to_vec();
+    socket.send(&key).await?;
     Ok((seat, login, memory))
 }
 

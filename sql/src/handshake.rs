@@ -3,7 +3,7 @@
 use sql_catalog::Role;
 use sql_session::Login;
 use sql_types::{Oid, Result, error};
-use sql_wire::{Encryption, Greeting, Response, Startup, packet_body_bytes};
+use sql_wire::{Encryption, Greeting, Startup, packet_body_bytes};
 use tls::{Acceptor, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -74,12 +74,4 @@ pub fn login(
         secret: Some(rand::random()),
         seed: rand::random(),
     })
-}
-
-/// Returns the messages that tell a client that it is admitted.
-pub fn welcome(login: &Login) -> Vec<u8> {
-    let mut messages = Response::AuthenticationOk.to_vec();
-    Response::BackendKeyData { process_id: login.process_id, secret: login.secret.unwrap_or_default() }
-        .encode(&mut messages);
-    messages
 }

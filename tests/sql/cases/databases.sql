@@ -53,7 +53,7 @@ SHOW search_path;
 ALTER DATABASE shop RESET ALL;
 SELECT count(*) FROM pg_db_role_setting;
 -- Privileges.
-SELECT has_database_privilege('bob', 'shop', 'CONNECT'), has_database_privilege('bob', 'shop', 'TEMP'), has_database_privilege('bob', 'shop', 'CREATE'), has_database_privilege('bob', 'blog', 'CREATE WITH GRANT OPTION'), has_database_privilege('bob', 'template1', 'TEMPORARY'), has_database_privilege(0, 'CONNECT');
+SELECT has_database_privilege('bob', 'shop', 'CONNECT'), has_database_privilege('bob', 'shop', 'TEMP'), has_database_privilege('bob', 'shop', 'CREATE'), has_database_privilege('bob', 'blog', 'CREATE WITH GRANT OPTION'), has_database_privilege('bob', 'template1', 'TEMPORARY'), has_database_privilege('bob', 0::oid, 'CONNECT');
 SELECT has_database_privilege('missing', 'CONNECT');
 GRANT CREATE, TEMP ON DATABASE shop, blog TO ann;
 REVOKE CONNECT ON DATABASE shop FROM PUBLIC;

@@ -1,6 +1,6 @@
 //! The SQL in the manual works. A `text` block right after an `sql` block has the rows of its last statement.
 
-use sql_tests::Gateway;
+use sql_tests::{Connection, Gateway};
 
 async fn follow(page: &str) {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
@@ -11,7 +11,13 @@ async fn follow(page: &str) {
         match language {
             "sql" => {
                 for statement in text.split_terminator(";\n") {
-                    rows = Some(connection.rows(statement).await);
+                    match statement.strip_prefix("\\connect ") {
+                        Some(name) => {
+                            connection =
+                                Connection::open_in(name.trim(), "postgres", gateway.address).await.unwrap()
+                        }
+                        None => rows = Some(connection.rows(statement).await),
+                    }
                 }
             }
             "text" => assert_eq!(rows.as_deref().unwrap(), Vec::from_iter(text.lines())),

@@ -205,7 +205,7 @@ async fn nothing_shows_what_a_role_may_not_read() {
     other.rows("SELECT 'hidden'").await;
     assert_eq!(
         app.rows("SELECT query FROM pg_stat_activity WHERE usename <> user").await,
-        ["<insufficient privilege>"]
+        ["<insufficient privilege>"; 2]
     );
 }
 

@@ -94,6 +94,9 @@ impl Peers {
         patience: Patience,
         budget: &Budget,
     ) -> Result<Vec<Vec<u8>>> {
+        if only == Some(self.number.load(SeqCst)) {
+            return Ok(Vec::new());
+        }
         let mut silent = self.roster().await?;
         silent
             .retain(|number| *number != self.number.load(SeqCst) && only.is_none_or(|only| only == *number));

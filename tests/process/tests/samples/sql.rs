@@ -37,8 +37,10 @@ impl Gateway {
         Self { address, superuser: connect(address, "postgres", "").await.unwrap(), process }
     }
 
+    /// A gateway that was killed would leave a lease, which ends while the keys are being compared.
     pub async fn stop(mut self) {
-        self.process.kill().await.unwrap();
+        testing::signal(self.process.id().unwrap(), testing::Signal::TERM);
+        self.process.wait().await.unwrap();
     }
 
     /// Compares the result of each query with the expected rows, and checks the indexes and the role.

@@ -83,8 +83,11 @@ struct Socket {
 
 impl Client {
     pub fn connect(cluster: &Cluster, gateway: &Arc<Gateway>) -> Self {
-        let login =
-            Login { user: "sim".into(), role: SUPERUSER, database: DEFAULT_DATABASE, ..Login::default() };
+        Self::connect_to(cluster, gateway, DEFAULT_DATABASE)
+    }
+
+    pub fn connect_to(cluster: &Cluster, gateway: &Arc<Gateway>, database: sql_types::Oid) -> Self {
+        let login = Login { user: "sim".into(), role: SUPERUSER, database, ..Login::default() };
         Self::new(cluster, gateway, login, false)
     }
 

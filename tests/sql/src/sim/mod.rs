@@ -189,7 +189,7 @@ pub fn run(seed: u64, bug: Option<Bug>, tally: &mut Tally) -> Result<(), String>
 
 impl Run {
     async fn all(&self) {
-        let mut client = Client::connect(&self.cluster, &self.start_gateway().1);
+        let mut client = self.connect(&self.start_gateway().1);
         for statement in workload::SETUP {
             let response = client.run(statement, None).await;
             assert!(matches!(response, Response::Done(_)), "{statement}: {response:?}");
@@ -215,7 +215,7 @@ impl Run {
             pin!(self.cluster.clock.sleep(TIDY_AFTER)),
         )
         .await;
-        let mut client = Client::connect(&self.cluster, &gateway);
+        let mut client = self.connect(&gateway);
         for query in workload::CONTENTS {
             self.transact(&mut client, 0, vec![(*query).to_owned()]).await;
         }
@@ -226,6 +226,11 @@ impl Run {
         start_gateway(&self.cluster, self.started.get())
     }
 
+    /// Half of the runs are in `template1`, whose descriptors are stored like those of a new database.
+    fn connect(&self, gateway: &Arc<Gateway>) -> Client {
+        Client::connect_to(&self.cluster, gateway, [sql_catalog::DEFAULT_DATABASE, 1][self.seed as usize % 2])
+    }
+
     fn is_over(&self) -> bool {
         self.history.borrow().len() >= TRANSACTIONS
     }
@@ -234,7 +239,7 @@ impl Run {
     async fn gateways_in_turn(&self) {
         while !self.is_over() {
             let (database, gateway) = self.start_gateway();
-            let connect = || Client::connect(&self.cluster, &gateway);
+            let connect = || self.connect(&gateway);
             let sessions = join(self.session(connect()), self.session(connect().preparing()));
             let death = async {
                 self.cluster.clock.sleep(self.cluster.up_to(LIFE)).await;

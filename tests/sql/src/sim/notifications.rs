@@ -68,13 +68,13 @@ fn notifications_come_once_and_in_the_order_of_commits() {
 
         // This commit takes many keys, and is staged.
         site.cluster.state().limits.operations = 6;
-        site.cluster.state().limits.value_bytes = 256;
+        site.cluster.state().limits.value_bytes = 1024;
         rows(
             &mut site.gateways[1].login("postgres").await,
-            "SELECT pg_notify('c', n::text) FROM generate_series(1, 300) n",
+            "SELECT pg_notify('c', n::text) FROM generate_series(1, 1000) n",
         )
         .await;
-        assert_eq!(heard(&mut listener).await, Vec::from_iter((1..=300).map(|n| format!("c: {n}"))));
+        assert_eq!(heard(&mut listener).await, Vec::from_iter((1..=1000).map(|n| format!("c: {n}"))));
         assert_eq!(site.cluster.state().locks.ended[0], 1);
     });
 }
