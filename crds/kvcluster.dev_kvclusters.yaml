@@ -1150,6 +1150,51 @@ spec:
                   Runs SQL gateways behind the Service `NAME-sql`. The Secret of that name has the URI of a superuser. Removing this
                   keeps the tables and the password.
                 properties:
+                  databases:
+                    description: |-
+                      Databases to create, each with its owner. The Secret `NAME-sql-db-DATABASE` has the URI of that owner, with `-` for
+                      each `_` in the name. Removing an entry deletes neither the database nor the Secret.
+                    items:
+                      description: A database.
+                      properties:
+                        name:
+                          description: Name of the database, in lower-case letters, digits and `_`. One that exists keeps its tables, and gets the owner.
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: sql.databases.name must have only lower-case letters, digits and _, begin with a letter, and not end with _
+                            rule: self.matches('^[a-z]([a-z0-9_]*[a-z0-9])?$')
+                          - message: sql.databases.name cannot be that of a template
+                            rule: '!(self in [''template0'', ''template1''])'
+                        owner:
+                          description: |-
+                            Name of the role that owns it, which is created too. Databases with the same owner have the password of the first.
+                            Default: the name of the database.
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: sql.databases.owner must have only lower-case letters, digits and _, begin with a letter, and not end with _
+                            rule: self.matches('^[a-z]([a-z0-9_]*[a-z0-9])?$')
+                        passwordSecret:
+                          description: |-
+                            Secret whose entry `password` is the password of the owner, so that a rebuilt cluster has the same one. Default: the
+                            operator makes a password.
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - message: sql.databases.passwordSecret must be the name of a Secret in the namespace of the KvCluster
+                            rule: self.matches('^[a-z0-9][-.a-z0-9]*$')
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'the owner of a database cannot be admin, postgres, public or none, or begin with pg_: set another owner'
+                        rule: '!((has(self.owner) ? self.owner : self.name) in [''admin'', ''postgres'', ''public'', ''none'']) && !(has(self.owner) ? self.owner : self.name).startsWith(''pg_'')'
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   passwordSecret:
                     description: |-
                       Secret whose entry `password` is the password of the superuser `admin`, so that a rebuilt cluster has the same one.

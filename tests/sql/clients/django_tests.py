@@ -30,7 +30,7 @@ def use_own_database() -> None:
     User.objects.create(username="test")
 
 
-class RolledBack(TestCase):
+class RolledBack(TestCase):  # type: ignore[misc]
     def test_first(self) -> None:
         use_own_database()
 
@@ -38,7 +38,7 @@ class RolledBack(TestCase):
         use_own_database()
 
 
-class Flushed(TransactionTestCase):
+class Flushed(TransactionTestCase):  # type: ignore[misc]
     def test_first(self) -> None:
         use_own_database()
 
