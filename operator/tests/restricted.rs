@@ -104,7 +104,7 @@ fn every_pod_that_people_are_shown_is_restricted() {
     checked.sort();
     assert_eq!(
         checked,
-        ["Deployment", "Deployment", "Job"],
+        ["Deployment", "Deployment", "Deployment", "Job"],
         "update this list when a manifest with a pod is added"
     );
 }
