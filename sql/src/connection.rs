@@ -128,11 +128,9 @@ async fn admit<'a>(
     socket.send(&startup.negotiation()).await?;
     let identify = async {
         let role = authenticate(startup.user()?, socket, shared).await?;
-        socket.send(&Response::AuthenticationOk.to_vec()).await?;
-        let database = shared.database.latest_catalog().admit(role.id, startup.database()?)?;
-        Ok::<_, Error>((role, database, shared.gateway.new_process_id().await?))
+        Ok::<_, Error>((role, shared.gateway.new_process_id().await?))
     };
-    let (role, database, process_id) = timeout(STARTUP_TIME, identify).await.map_err(|_| {
+    let (role, process_id) = timeout(STARTUP_TIME, identify).await.map_err(|_| {
         error!(CANNOT_CONNECT_NOW, "the login has taken too long")
             .with_hint("kvctl status shows whether the cluster is available.")
     })??;
@@ -142,6 +140,9 @@ async fn admit<'a>(
             "The other sessions use all memory. Try again later, or raise --memory-bytes of kv-sql.",
         )
     })?;
+    // PostgreSQL also sends this before it looks at the database and the settings.
+    socket.send(&Response::AuthenticationOk.to_vec()).await?;
+    let database = shared.database.latest_catalog().admit(role.id, startup.database()?)?;
     let login = handshake::login(startup, &role, database, socket, process_id)?;
     let key = Response::BackendKeyData { process_id, secret: login.secret.unwrap_or_default() }.to_vec();
     socket.send(&key).await?;
