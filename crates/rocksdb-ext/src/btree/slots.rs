@@ -75,7 +75,11 @@ impl<E: Entry> Slots<E> {
             let order = entry.position().cmp(&position);
             order.is_lt() && !planted(Mutant::TiesUnresolved) || order.is_eq() && is_after
         };
-        lower + self.slots[lower..lower + ties].partition_point(is_before)
+        match &self.slots[lower..lower + ties] {
+            // Ascending keys with a long prefix tie in every node at the end of their span, and follow all the ties.
+            [earlier @ .., last] if !is_before(last) => lower + earlier.partition_point(is_before),
+            _ => lower + ties,
+        }
     }
 
     /// Inserts an entry at its rank. There must be room.

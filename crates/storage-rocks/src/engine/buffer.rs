@@ -33,9 +33,17 @@ struct State {
 }
 
 impl Buffer {
-    /// Adds a batch. Returns whether the buffer is full.
-    pub(super) fn add(&self, batch: Batch) -> bool {
+    /// Adds a batch, and [drains](Buffer::drain) the buffer if that is full.
+    pub(super) fn add(
+        &self,
+        batch: Batch,
+        write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
         let mut state = self.state();
+        // So many changes come from large writes, whose keys are distinct and sorted already.
+        if batch.changes.len() >= FULL.0 {
+            return state.pass_on(&batch.changes, write);
+        }
         for change in batch.changes {
             state.bytes += change.size();
             let (key, value) = match change {
@@ -45,7 +53,11 @@ impl Buffer {
             state.prefixes.insert(FxBuildHasher.hash_one(filter_prefix(&key)));
             state.changes.insert(key, value);
         }
-        state.changes.len() >= FULL.0 || state.bytes >= FULL.1
+        if state.changes.len() >= FULL.0 || state.bytes >= FULL.1 {
+            state.pass_on(&[], write)
+        } else {
+            Ok(())
+        }
     }
 
     /// Passes the changes to `write`, if there are any. Other callers wait meanwhile, so everything that was added
@@ -77,10 +89,7 @@ impl Buffer {
         write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
         let mut state = self.state();
-        if state.lost.is_none() && is_needed(&state) {
-            state.lost = write(state.take()).err();
-        }
-        state.lost.clone().map_or(Ok(()), Err)
+        if is_needed(&state) { state.pass_on(&[], write) } else { state.check() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -89,9 +98,26 @@ impl Buffer {
 }
 
 impl State {
-    /// Returns the changes in the order of their keys.
-    fn take(&mut self) -> WriteBatch {
-        let bytes = std::mem::take(&mut self.bytes) + self.changes.len() * CHANGE_BYTES;
+    fn check(&self) -> Result<(), EngineError> {
+        self.lost.clone().map_or(Ok(()), Err)
+    }
+
+    /// Writes the changes and some `later` ones as one batch, unless an earlier write has failed.
+    fn pass_on(
+        &mut self,
+        later: &[Change],
+        write: impl FnOnce(WriteBatch) -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
+        self.check()?;
+        self.lost = write(self.take(later)).err();
+        self.check()
+    }
+
+    /// Returns the changes in the order of their keys, followed by the `later` ones.
+    fn take(&mut self, later: &[Change]) -> WriteBatch {
+        let bytes = std::mem::take(&mut self.bytes)
+            + later.iter().map(Change::size).sum::<usize>()
+            + (self.changes.len() + later.len()) * CHANGE_BYTES;
         let mut batch = WriteBatch::with_capacity_bytes(bytes);
         let mut sorted: Vec<_> = self.changes.iter().map(|(key, value)| (key.as_slice(), value)).collect();
         sorted.sort_unstable_by_key(|(key, _)| *key);
@@ -99,6 +125,12 @@ impl State {
             match value {
                 Some(value) => batch.put(key, value),
                 None => batch.delete(key),
+            }
+        }
+        for change in later {
+            match change {
+                Change::Put { key, value } => batch.put(key, value),
+                Change::Delete { key } => batch.delete(key),
             }
         }
         self.changes.clear();
@@ -143,6 +175,20 @@ pub(super) mod tests {
         let view = engine.view();
         let found = [0, 1, 2].map(|key| view.get(&[key]).unwrap().map(|value| value[0]));
         assert_eq!((found, sequence() - before), ([Some(99), None, Some(99)], 3));
+    }
+
+    #[test]
+    fn a_large_batch_follows_the_buffer_and_keeps_its_own_order() {
+        let (engine, _folder) = open();
+        (0..3).for_each(|key| engine.write(put(key, 1)).unwrap());
+        let mut large = put(0, 2);
+        (0..FULL.0).for_each(|number| large.put(number.to_be_bytes().into(), "other"));
+        large.changes.extend([Change::Delete { key: vec![1] }].into_iter().chain(put(0, 3).changes));
+        engine.write(large).unwrap();
+        assert!(engine.shared.buffer.state().changes.is_empty());
+        let view = engine.view();
+        let found = [0, 1, 2].map(|key| view.get(&[key]).unwrap().map(|value| value[0]));
+        assert_eq!(found, [Some(3), None, Some(1)]);
     }
 
     pub(in crate::engine) fn seek(engine: &impl Engine, key: &[u8], at: u64) -> Option<(Vec<u8>, Vec<u8>)> {

@@ -263,7 +263,7 @@ impl Engine for RocksEngine {
 
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
         self.shared.failed.check()?;
-        if self.shared.buffer.add(batch) { self.shared.drain() } else { Ok(()) }
+        self.shared.buffer.add(batch, |changes| self.shared.write_through(changes))
     }
 
     fn view(&self) -> RocksView {

@@ -5,19 +5,29 @@
 
 use keys::Timestamp;
 
-use super::{DecodeError, Tag, span_of, untagged, version};
+use super::user::version_after;
+use super::{DecodeError, Tag, span_of, untagged};
 use crate::engine::Span;
 
-/// Returns the key among the intents of a holder for a [version], or for a bound of versions.
+/// The length of what precedes the version in the key of an intent.
+pub const HOLDER_BYTES: usize = 1 + size_of::<Timestamp>();
+
+fn holder_prefix(holder: Timestamp) -> [u8; HOLDER_BYTES] {
+    let mut prefix = [Tag::Intent as u8; _];
+    prefix[1..].copy_from_slice(&holder.0.to_be_bytes());
+    prefix
+}
+
+/// Returns the key among the intents of a holder for a [version](super::version), or for a bound of versions.
 #[must_use]
 pub fn intent_at(holder: Timestamp, version: &[u8]) -> Vec<u8> {
-    [&[Tag::Intent as u8][..], &holder.0.to_be_bytes(), version].concat()
+    [&holder_prefix(holder)[..], version].concat()
 }
 
 /// Returns the key of a holder's intent on a user key.
 #[must_use]
 pub fn intent(holder: Timestamp, key: &[u8]) -> Vec<u8> {
-    intent_at(holder, &version(key, holder))
+    version_after(&holder_prefix(holder), key, holder)
 }
 
 /// Returns the span of a holder's intents on the user keys that have these versions.

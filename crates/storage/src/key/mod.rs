@@ -23,7 +23,7 @@ mod user;
 mod value;
 
 pub use error::DecodeError;
-pub use intent::{all_intents_span, intent, intent_at, intents_span, split_intent};
+pub use intent::{HOLDER_BYTES, all_intents_span, intent, intent_at, intents_span, split_intent};
 pub use local::{
     Local, decode_local, holds_span, lease, leased_key, local, local_span, session_writes_span, sessions_span,
 };
@@ -63,6 +63,7 @@ pub enum Tag {
 }
 
 /// Removes the tag from a key.
+#[inline]
 fn untagged(key: &[u8], tag: Tag) -> Result<&[u8], DecodeError> {
     match key.split_first() {
         Some((found, rest)) if *found == tag as u8 => Ok(rest),

@@ -18,12 +18,15 @@ const AFTER_END: u8 = 0x02;
 
 fn push_prefix(out: &mut Vec<u8>, key: &[u8]) {
     out.push(Tag::User as u8);
-    for (at, part) in key.split(|byte| *byte == ZERO).enumerate() {
-        if at > 0 {
-            out.extend([ZERO, ZERO_BYTE]);
+    // The zeros in the keys of SQL are so close together that copying the parts between them would take longer.
+    let (escaped, plain) = key.split_at(key.iter().rposition(|byte| *byte == ZERO).map_or(0, |at| at + 1));
+    for &byte in escaped {
+        out.push(byte);
+        if byte == ZERO {
+            out.push(ZERO_BYTE);
         }
-        out.extend(part);
     }
+    out.extend_from_slice(plain);
     out.extend([ZERO, END]);
 }
 
@@ -31,15 +34,19 @@ fn push_timestamp(out: &mut Vec<u8>, timestamp: Timestamp) {
     out.extend((!timestamp.0).to_be_bytes());
 }
 
-/// Allocates the exact room for a key without zero bytes, which is the usual case.
-fn room(key: &[u8]) -> Vec<u8> {
-    Vec::with_capacity(1 + key.len() + 2 + size_of::<Timestamp>())
+/// Allocates the room for the key of a version, and puts `before` into it.
+#[inline]
+fn room(before: &[u8], key: &[u8]) -> Vec<u8> {
+    let zeros = key.iter().filter(|byte| **byte == ZERO).count();
+    let mut out = Vec::with_capacity(before.len() + 1 + key.len() + zeros + 2 + size_of::<Timestamp>());
+    out.extend_from_slice(before);
+    out
 }
 
 /// Returns the prefix of all version keys of `key`. It sorts before them, and after all lower user keys.
 #[must_use]
 pub fn version_prefix(key: &[u8]) -> Vec<u8> {
-    let mut out = room(key);
+    let mut out = room(&[], key);
     push_prefix(&mut out, key);
     out
 }
@@ -48,7 +55,13 @@ pub fn version_prefix(key: &[u8]) -> Vec<u8> {
 /// or below `timestamp`.
 #[must_use]
 pub fn version(key: &[u8], timestamp: Timestamp) -> Vec<u8> {
-    let mut out = room(key);
+    version_after(&[], key, timestamp)
+}
+
+/// Returns some bytes followed by a [`version`].
+#[inline]
+pub(super) fn version_after(before: &[u8], key: &[u8], timestamp: Timestamp) -> Vec<u8> {
+    let mut out = room(before, key);
     push_prefix(&mut out, key);
     push_timestamp(&mut out, timestamp);
     out
@@ -94,6 +107,7 @@ pub fn user_span(start: &[u8], end: &[u8]) -> Span {
 ///
 /// # Errors
 /// The key is not that of a version.
+#[inline]
 pub fn split_version(engine_key: &[u8]) -> Result<(&[u8], Timestamp), DecodeError> {
     let escaped = untagged(engine_key, Tag::User)?;
     let (escaped, timestamp) = escaped.split_last_chunk().ok_or(DecodeError::Truncated)?;
@@ -106,6 +120,7 @@ pub fn split_version(engine_key: &[u8]) -> Result<(&[u8], Timestamp), DecodeErro
 /// Returns what an engine's filters know of a key: the [`version_prefix`] of a version, also in the index of the etcd
 /// keyspace, and all of any other key.
 #[must_use]
+#[inline]
 pub fn filter_prefix(engine_key: &[u8]) -> &[u8] {
     let version = engine_key.strip_prefix(&INDEX_PREFIX).unwrap_or(engine_key);
     let timestamp_bytes = split_version(version).map_or(0, |_| size_of::<Timestamp>());
@@ -120,22 +135,20 @@ pub fn filter_prefix(engine_key: &[u8]) -> &[u8] {
 pub fn user_key<'a>(prefix: &'a [u8], buffer: &'a mut Vec<u8>) -> Result<&'a [u8], DecodeError> {
     let escaped = untagged(prefix, Tag::User)?;
     let escaped = escaped.strip_suffix(&[ZERO, END]).ok_or(DecodeError::NoEnd)?;
-    let mut parts = escaped.split(|byte| *byte == ZERO);
-    let first = parts.next().unwrap_or_default();
-    if first.len() == escaped.len() {
+    if !escaped.contains(&ZERO) {
         return Ok(escaped);
     }
     buffer.clear();
-    buffer.extend(first);
-    for part in parts {
-        match part.split_first() {
-            Some((&ZERO_BYTE, part)) => {
-                buffer.push(ZERO);
-                buffer.extend(part);
+    buffer.reserve(escaped.len());
+    let mut bytes = escaped.iter().copied();
+    while let Some(byte) = bytes.next() {
+        buffer.push(byte);
+        if byte == ZERO {
+            // Without a further byte, the end marker follows.
+            match bytes.next().unwrap_or(ZERO) {
+                ZERO_BYTE => {}
+                found => return Err(DecodeError::WrongEscape { found }),
             }
-            Some((found, _)) => return Err(DecodeError::WrongEscape { found: *found }),
-            // Two zeros in a row, or one directly before the end marker.
-            None => return Err(DecodeError::WrongEscape { found: ZERO }),
         }
     }
     Ok(buffer)

@@ -21,6 +21,9 @@ use crate::command::transaction::{Lock, Locks};
 use crate::mutant::{Mutant, planted};
 use crate::types::Owner;
 
+/// Searching for one key in flight takes about as long as walking past this many.
+const KEYS_PER_SEARCH: usize = 16;
+
 /// The effects in flight of one leadership. The overlay is dropped as a whole when the leadership ends.
 #[derive(Clone, Debug)]
 pub struct Overlay {
@@ -184,8 +187,11 @@ impl Overlay {
     }
 
     fn changes_applied(&mut self, changes: &[Change], index: LogIndex) {
+        self.new_leases -= changes.iter().filter(|change| change.ttl.is_some()).count();
+        if changes.len() * KEYS_PER_SEARCH >= self.keys.len() {
+            return self.keys.retain(|_, pending| pending.index != index);
+        }
         for change in changes {
-            self.new_leases -= usize::from(change.ttl.is_some());
             if self.keys.get(&change.key).is_some_and(|pending| pending.index == index) {
                 self.keys.remove(&change.key);
             }

@@ -1,6 +1,5 @@
 //! Evaluation of the entries that resolve intents. Each carries its changes, so that applying it needs no reads.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
@@ -31,7 +30,8 @@ pub(crate) struct Wanted {
 
 /// The intents for one entry.
 struct Page {
-    intents: BTreeMap<Bytes, StoredIntent>,
+    /// In the order of their keys.
+    intents: Vec<(Bytes, StoredIntent)>,
     /// The extents of the holder without them.
     left: KeySet,
     /// The size of the intents in the entry, at most.
@@ -59,7 +59,7 @@ impl<E: Engine> Evaluator<'_, E> {
         if intents.is_empty() && left.is_none() && holder.spans.is_empty() {
             return Ok((None, stop));
         }
-        let (mut changes, mut discarded) = (Vec::new(), Vec::new());
+        let (mut changes, mut discarded) = (Vec::with_capacity(intents.len()), Vec::new());
         let mut version = verdict.ended_at().unwrap_or_default();
         for (key, stored) in intents {
             if !is_committed(&stored, verdict) {
@@ -78,7 +78,7 @@ impl<E: Engine> Evaluator<'_, E> {
     fn page_of_intents(&self, holder: &Holder, wanted: &[Wanted]) -> Result<Page, StateError> {
         let (limits, intents) = (self.limits, Intents::with(self.engine, &self.overlay.intents));
         let room = limits.page_bytes.min(limits.entry_bytes.saturating_sub(ENTRY_OVERHEAD));
-        let mut page = Page { intents: BTreeMap::new(), left: holder.extents.clone(), bytes: 0, stop: None };
+        let mut page = Page { intents: Vec::new(), left: holder.extents.clone(), bytes: 0, stop: None };
         let mut count = 0;
         for Wanted { keys, reverse } in wanted {
             let before = count;
@@ -88,7 +88,7 @@ impl<E: Engine> Evaluator<'_, E> {
                     return ControlFlow::Break(());
                 }
                 (count, page.bytes) = (count + 1, bytes);
-                page.intents.insert(key.clone(), stored);
+                page.intents.push((key.clone(), stored));
                 ControlFlow::Continue(())
             })?;
             let mut left = page.left.clone();
@@ -106,6 +106,9 @@ impl<E: Engine> Evaluator<'_, E> {
                 break;
             }
         }
+        // The wanted keys may overlap, and come in any order.
+        page.intents.sort_by(|(one, _), (other, _)| one.cmp(other));
+        page.intents.dedup_by(|(one, _), (other, _)| one == other);
         Ok(page)
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use keys::Timestamp;
 use raft::RangeId;
 use storage::engine::{Batch, Span};
-use storage::key::{Local, intent_at, intents_span, local, user_span, version};
+use storage::key::{HOLDER_BYTES, Local, intent, intents_span, local, user_span};
 
 use super::stored::{HEADER_BYTES, StoredIntent};
 use crate::command::intent::{Holder, Holders, ResolvedIntents, Staged};
@@ -26,10 +26,10 @@ impl RangeState {
         }
         for new in staged.intents {
             let (key, value) =
-                (version(&new.key, holder.id), StoredIntent::new(&new, staged.attempt, timestamp).encode());
-            let replaced = new.replaces.map_or(0, |value_bytes| key.len() + HEADER_BYTES + value_bytes);
-            let bytes = (key.len() + value.len()) as i64 - replaced as i64;
-            applied.batch.put(intent_at(holder.id, &key), value);
+                (intent(holder.id, &new.key), StoredIntent::new(&new, staged.attempt, timestamp).encode());
+            let replaced = new.replaces.map_or(0, |value_bytes| size_of_intent(&key, value_bytes));
+            let bytes = size_of_intent(&key, new.intent.value_bytes()) - replaced;
+            applied.batch.put(key, value);
             applied.intents.push(AppliedIntent { key: new.key, holder: holder.id, bytes });
         }
     }
@@ -48,9 +48,9 @@ impl RangeState {
         let changed =
             resolved.changes.iter().map(|of| (of.key.clone(), of.value.as_ref().map_or(0, Bytes::len)));
         for (key, value_bytes) in changed.chain(resolved.discarded) {
-            let stored_key = version(&key, holder);
-            batch.delete(intent_at(holder, &stored_key));
-            let bytes = -((stored_key.len() + HEADER_BYTES + value_bytes) as i64);
+            let stored_key = intent(holder, &key);
+            let bytes = -size_of_intent(&stored_key, value_bytes);
+            batch.delete(stored_key);
             applied.intents.push(AppliedIntent { key, holder, bytes });
         }
         self.change(resolved.changes, resolved.version, applied);
@@ -99,6 +99,11 @@ impl Holder {
     pub(crate) fn intent_spans(&self) -> impl Iterator<Item = Span> {
         self.extents.spans().iter().map(|keys| intents_span(self.id, &user_span(&keys.start, &keys.end)))
     }
+}
+
+/// Returns what an intent adds to the size of its range. It counts like a version, so without the prefix of its holder.
+fn size_of_intent(stored_key: &[u8], value_bytes: usize) -> i64 {
+    (stored_key.len() - HOLDER_BYTES + HEADER_BYTES + value_bytes) as i64
 }
 
 /// The spans have a key of their own, because most entries of a holder leave them as they are.

@@ -83,20 +83,22 @@ impl<'a, E: Engine> Intents<'a, E> {
         let span = intents_span(holder, &user_span(&keys.start, &keys.end));
         let mut cursor = self.view().cursor(&span);
         if reverse { cursor.seek_before(&span.end) } else { cursor.seek(&span.start) }?;
+        let mut buffer = Vec::new();
         loop {
-            let mut stored = entry(&cursor)?;
+            let stored = entry(&cursor, &mut buffer)?;
             let comes_first = |key: &Bytes, next: &Bytes| if reverse { key >= next } else { key <= next };
-            let next = stored.as_ref().map(|(key, _)| key.clone());
+            let (next, mut is_replaced) = (stored.as_ref().map(|(key, _)| key), false);
             while let Some((key, (_, in_flight))) =
-                pending.next_if(|(key, _)| next.as_ref().is_none_or(|next| comes_first(key, next)))
+                pending.next_if(|(key, _)| next.is_none_or(|next| comes_first(key, next)))
             {
-                stored.take_if(|(replaced, _)| *replaced == *key);
+                is_replaced = next == Some(key);
                 if in_flight.clone().is_some_and(|found| visit(key, found).is_break()) {
                     return Ok(Some(key.clone()));
                 }
             }
-            if next.is_none() || stored.is_some_and(|(key, found)| visit(&key, found).is_break()) {
-                return Ok(next);
+            let Some((key, found)) = stored else { return Ok(None) };
+            if !is_replaced && visit(&key, found).is_break() {
+                return Ok(Some(key));
             }
             if reverse { cursor.prev() } else { cursor.next() }?;
         }
@@ -107,9 +109,9 @@ fn directed<I: DoubleEndedIterator>(mut items: I, reverse: bool) -> impl Iterato
     std::iter::from_fn(move || if reverse { items.next_back() } else { items.next() })
 }
 
-fn entry(cursor: &impl Cursor) -> Result<Option<(Bytes, StoredIntent)>, StateError> {
+fn entry(cursor: &impl Cursor, buffer: &mut Vec<u8>) -> Result<Option<(Bytes, StoredIntent)>, StateError> {
     let Some((key, value)) = cursor.entry() else { return Ok(None) };
-    let key = Bytes::copy_from_slice(decode_version(split_intent(key)?.1, &mut Vec::new())?.0);
+    let key = Bytes::copy_from_slice(decode_version(split_intent(key)?.1, buffer)?.0);
     Ok(Some((key, StoredIntent::decode(value)?)))
 }
 
