@@ -7,6 +7,8 @@ mutants::mutants! {
     TiesUnresolved,
     /// A cursor ends at the last entry of a leaf.
     UpperFenceOmitted,
+    /// An entry goes into the leaf of the last one, even if it belongs elsewhere.
+    FingerIgnoresFences,
 }
 
 mutants::planting!();

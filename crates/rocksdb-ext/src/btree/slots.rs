@@ -3,7 +3,7 @@
 use arrayvec::ArrayVec;
 
 use super::mutant::{Mutant, planted};
-use super::{Entry, Gap};
+use super::{Entry, Gap, Position};
 
 /// The most entries in a node. The CPU loads all their cache lines at once.
 pub(super) const WIDTH: usize = 32;
@@ -24,6 +24,12 @@ pub(super) struct Slots<E> {
 
 impl<E: Entry> Fences<E> {
     pub(super) const NONE: Self = Self { lower: None, upper: None };
+
+    /// Returns whether a new position lies between them.
+    pub(super) fn enclose(&self, position: Position<'_>) -> bool {
+        self.lower.is_none_or(|lower| lower.position() < position)
+            && self.upper.is_none_or(|upper| position < upper.position())
+    }
 
     fn shared(&self) -> usize {
         let (Some(lower), Some(upper)) = (&self.lower, &self.upper) else { return 0 };

@@ -18,6 +18,16 @@ pub struct Tree<E>(RwLock<Nodes<E>>);
 struct Nodes<E> {
     root: Node<E>,
     bytes: usize,
+    last: Finger<E>,
+}
+
+/// The way to the leaf of the last insert. Large writes are sorted, so their next entry usually belongs there too.
+struct Finger<E> {
+    /// The child to take in each inner node.
+    ranks: Vec<usize>,
+    fences: Fences<E>,
+    /// Whether the insert before it took the same way. Otherwise comparing with the fences is likely to be in vain.
+    is_repeated: bool,
 }
 
 enum Node<E> {
@@ -33,14 +43,23 @@ struct Inner<E> {
 impl<E: Entry> Default for Tree<E> {
     fn default() -> Self {
         let root = Node::Leaf(Box::new(Slots::new()));
-        Self(RwLock::new(Nodes { bytes: root.bytes(), root }))
+        let last = Finger { ranks: Vec::new(), fences: Fences::NONE, is_repeated: false };
+        Self(RwLock::new(Nodes { bytes: root.bytes(), root, last }))
     }
 }
 
 impl<E: Entry> Tree<E> {
     /// Inserts an entry, whose position must be new. Returns the memory of all nodes in bytes.
     pub fn insert(&self, entry: E) -> usize {
-        let Nodes { root, bytes } = &mut *self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let Nodes { root, bytes, last } = &mut *self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let gap = Gap::Before(entry.position());
+        if last.is_repeated
+            && (last.fences.enclose(entry.position()) || planted(Mutant::FingerIgnoresFences))
+            && let Some(leaf) = root.leaf_at(&last.ranks).filter(|leaf| !leaf.is_full())
+        {
+            leaf.insert(leaf.rank(gap), entry);
+            return *bytes;
+        }
         if root.is_full() {
             let above = Node::Inner(Box::new(Inner { separators: Slots::new(), children: ArrayVec::new() }));
             *bytes += above.bytes();
@@ -48,12 +67,14 @@ impl<E: Entry> Tree<E> {
                 above.children.push(below);
             }
         }
-        let (gap, mut node, mut fences) = (Gap::Before(entry.position()), root, Fences::NONE);
+        let (mut node, mut fences, mut depth) = (root, Fences::NONE, 0);
+        last.is_repeated = true;
         // Full nodes are split on the way down, so that a parent always has room for another child.
         loop {
             match node {
                 Node::Leaf(leaf) => {
                     leaf.insert(leaf.rank(gap), entry);
+                    last.fences = fences;
                     return *bytes;
                 }
                 Node::Inner(inner) => {
@@ -63,8 +84,13 @@ impl<E: Entry> Tree<E> {
                         inner.split_child(rank, fences);
                         rank = inner.separators.rank(gap);
                     }
+                    if last.ranks.get(depth) != Some(&rank) {
+                        last.ranks.truncate(depth);
+                        last.ranks.push(rank);
+                        last.is_repeated = false;
+                    }
                     fences = inner.separators.around(rank, fences);
-                    node = &mut inner.children[rank];
+                    (node, depth) = (&mut inner.children[rank], depth + 1);
                 }
             }
         }
@@ -92,6 +118,13 @@ impl<E: Entry> Tree<E> {
 }
 
 impl<E: Entry> Node<E> {
+    fn leaf_at(&mut self, ranks: &[usize]) -> Option<&mut Slots<E>> {
+        match self {
+            Self::Leaf(leaf) => Some(leaf),
+            Self::Inner(inner) => inner.children.get_mut(*ranks.first()?)?.leaf_at(&ranks[1..]),
+        }
+    }
+
     fn is_full(&self) -> bool {
         match self {
             Self::Leaf(leaf) => leaf.is_full(),
