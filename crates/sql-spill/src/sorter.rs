@@ -26,6 +26,8 @@ struct Entry {
     /// The key, and then the value.
     bytes: Box<[u8]>,
     key_length: usize,
+    /// While they are sorted: the first eight bytes in which the keys can differ.
+    head: u64,
     stamp: u64,
     has_value: bool,
 }
@@ -61,7 +63,7 @@ impl Sorter {
     /// Adds an entry.
     pub fn push(&mut self, key: &[u8], stamp: u64, value: Option<&[u8]>) -> Result<()> {
         let bytes = [key, value.unwrap_or_default()].concat().into();
-        let entry = Entry { bytes, key_length: key.len(), stamp, has_value: value.is_some() };
+        let entry = Entry { bytes, key_length: key.len(), head: 0, stamp, has_value: value.is_some() };
         let fits = self.memory.try_grow(entry.size());
         self.longest_key = self.longest_key.max(key.len());
         self.entries.push(entry);
@@ -69,7 +71,17 @@ impl Sorter {
     }
 
     fn sort(&mut self) {
-        self.entries.sort_by(|a, b| a.key().cmp(b.key()));
+        // Reading a key is a miss of the CPU's cache, which most comparisons can do without.
+        let first = self.entries.first().map_or(&[][..], Entry::key);
+        let shared = self.entries.iter().fold(first.len(), |shared, entry| {
+            first[..shared].iter().zip(entry.key()).take_while(|(a, b)| a == b).count()
+        });
+        for entry in &mut self.entries {
+            let mut head = [0; size_of::<u64>()];
+            head.iter_mut().zip(&entry.key()[shared..]).for_each(|(place, byte)| *place = *byte);
+            entry.head = u64::from_be_bytes(head);
+        }
+        self.entries.sort_by(|a, b| a.head.cmp(&b.head).then_with(|| a.key().cmp(b.key())));
     }
 
     fn spill(&mut self) -> Result<()> {

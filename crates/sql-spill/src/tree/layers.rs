@@ -33,6 +33,8 @@ struct Layer {
 /// What is known about a run without reading it.
 struct Summary {
     filter: Option<Filter>,
+    /// Keys often come in ascending order. Those above this one need not miss the CPU's cache in the filter.
+    last_key: Vec<u8>,
     oldest: u64,
     newest: u64,
     entries: usize,
@@ -42,6 +44,7 @@ struct Summary {
 impl Summary {
     fn note(&mut self, key: &[u8], mark: u64, value: Option<&[u8]>) {
         self.filter.iter_mut().for_each(|filter| filter.add(Hash::of(key)));
+        key.clone_into(&mut self.last_key);
         (self.oldest, self.newest) = (self.oldest.min(mark), self.newest.max(mark));
         self.entries += 1;
         self.bytes += key.len() + value.map_or(0, <[u8]>::len);
@@ -73,6 +76,7 @@ impl Layers {
         let room = (workspace.budget.limit() / FILTER_SHARE).saturating_sub(filters.map(Filter::bytes).sum());
         Summary {
             filter: Filter::new(keys, room / 2, workspace),
+            last_key: Vec::new(),
             oldest: u64::MAX,
             newest: 0,
             entries: 0,
@@ -130,6 +134,7 @@ impl Layers {
         for Layer { cursor, summary, .. } in self.layers.iter_mut().rev() {
             if summary.newest < *marks.start()
                 || summary.oldest > *marks.end()
+                || *key > *summary.last_key
                 || summary.filter.as_ref().is_some_and(|filter| !filter.may_have(hash))
             {
                 continue;

@@ -103,9 +103,15 @@ impl Tree {
         })
     }
 
+    fn recent_changes(&self, key: &[u8]) -> Option<&[(u64, Change)]> {
+        // Keys often come in ascending order, and the last one is found without a comparison.
+        self.recent.last_key_value().filter(|(last, _)| key <= &last[..])?;
+        self.recent.get(key).map(Vec::as_slice)
+    }
+
     /// Returns the latest change of a key that a mark sees.
     pub fn get(&mut self, key: &[u8], from: u64) -> Result<Option<Option<Bytes>>> {
-        match self.recent.get(key).and_then(|changes| seen_from(changes, from)) {
+        match self.recent_changes(key).and_then(|changes| seen_from(changes, from)) {
             Some((_, change)) => Ok(Some(change.clone())),
             None => self.layers.find(key, 0..=from)?.map(|found| found.value()).transpose(),
         }
@@ -113,7 +119,7 @@ impl Tree {
 
     /// Returns whether a key has a change at this mark or later.
     pub fn has_changed_since(&mut self, key: &[u8], mark: u64) -> Result<bool> {
-        match self.recent.get(key).and_then(|changes| changes.last()) {
+        match self.recent_changes(key).and_then(|changes| changes.last()) {
             Some((latest, _)) => Ok(*latest >= mark),
             None => Ok(self.layers.find(key, mark..=u64::MAX)?.is_some()),
         }
@@ -165,6 +171,17 @@ impl Tree {
                 page.changes.push((key, change));
             }
         }
+    }
+
+    /// Returns the latest changes in a range, of which there must be few enough for memory.
+    pub fn all_in(&mut self, range: Range<&[u8]>) -> Result<Vec<(Bytes, Option<Bytes>)>> {
+        let Changes { changes: mut all, mut next } = self.page(range.clone(), false, u64::MAX, usize::MAX)?;
+        while let Some(start) = next {
+            let page = self.page(&start[..]..range.end, false, u64::MAX, usize::MAX)?;
+            all.extend(page.changes);
+            next = page.next;
+        }
+        Ok(all)
     }
 
     /// Undoes the changes after a mark, up to those at `now`. Later changes must have a higher mark than `now`.
