@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sql_types::{Oid, Value, row};
+use sql_types::{NoNames, Oid, Type, Value, row};
 
 use crate::{Check, ColumnId, ForeignKey, Index, Table, View, keys};
 
@@ -38,6 +38,12 @@ pub enum Target {
 }
 
 impl Target {
+    /// Returns how many storages its build takes.
+    #[must_use]
+    pub fn storage_count(&self, table: &Table) -> u32 {
+        if let Self::PrimaryKey(_) = self { table.storage_count() } else { 1 }
+    }
+
     /// Returns whether both take the same work, whatever their names and ids.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
@@ -96,13 +102,39 @@ impl Shadow {
     /// Its value then tells them apart.
     #[must_use]
     pub fn entries(&self, row: &[Value]) -> Vec<(Bytes, Bytes)> {
-        let indexes = self.table.all_indexes().skip((!self.has_rows).into());
-        let mut entries = Vec::from_iter(indexes.map(|index| keys::entry(&self.table, index, row)));
-        if self.has_rows {
-            // Two rows may differ in nothing but their ids.
-            entries[0].1 = row::encode(self.table.row_columns().chain([Table::ROW_ID]).zip(row)).into();
-        }
-        entries
+        let table = &self.table;
+        // Two rows may differ in nothing but their ids.
+        let copy = || row::encode(table.row_columns().chain([Table::ROW_ID]).zip(row)).into();
+        let copy = self.has_rows.then(|| (keys::primary_key(table, row), copy()));
+        copy.into_iter().chain(table.indexes.iter().map(|index| keys::entry(table, index, row))).collect()
+    }
+
+    /// Returns whether two values of a first key belong to the same row. A copy of that may be out of date.
+    #[must_use]
+    pub fn is_same_row(&self, one: &[u8], other: &[u8]) -> bool {
+        let id = |copy| {
+            let mut last = None;
+            row::columns(copy, |id, cell| {
+                last = Some(cell).filter(|_| id == Table::ROW_ID);
+                Ok(())
+            })
+            .ok()?;
+            last?.decode(Type::INT8, &NoNames).ok()
+        };
+        one == other || self.has_rows && id(one).is_some_and(|own| Some(own) == id(other))
+    }
+
+    /// Returns whether the entries depend on a column.
+    #[must_use]
+    pub fn needs(&self, column: ColumnId) -> bool {
+        self.has_rows
+            || self.table.all_indexes().flat_map(|index| &index.columns).any(|part| part.column == column)
+    }
+
+    /// Returns a table with these indexes.
+    #[must_use]
+    pub fn table(&self) -> &Table {
+        &self.table
     }
 }
 
@@ -134,6 +166,13 @@ pub enum Progress {
     Running {
         /// The keys of the rows that remain, once a step has looked.
         rest: Option<Range<Vec<u8>>>,
+    },
+    /// A gateway fills indexes from a snapshot, or catches up. Any other gateway has to start over.
+    Backfilling {
+        /// The id of the build, which its table gets in between.
+        build: Oid,
+        /// Rises with each step, as a sign of life.
+        steps: u64,
     },
     /// The build has seen all rows.
     Filled,

@@ -234,6 +234,29 @@ pub fn entry(table: &Table, index: &Index, row: &[Value]) -> (Bytes, Bytes) {
     (key.into(), value.into())
 }
 
+/// Returns the key that a row has in the primary index.
+pub(crate) fn primary_key(table: &Table, row: &[Value]) -> Bytes {
+    let mut key = index_prefix(table, &table.primary);
+    write_columns(table, &table.primary, row, &mut key);
+    key.into()
+}
+
+/// Returns the index that a key belongs to, and a whole row that has the values of that key and is otherwise NULL.
+pub fn decode_key<'t>(table: &'t Table, key: &[u8], names: &dyn Names) -> Result<(&'t Index, Vec<Value>)> {
+    let index = table
+        .all_indexes()
+        .find_map(|index| Some((index, key.strip_prefix(&index_prefix(table, index)[..])?)));
+    let (index, mut rest) = index.ok_or_else(|| Error::internal("a key belongs to no index"))?;
+    let mut row = vec![Value::Null; table.row_columns().count()];
+    for part in &index.columns {
+        let value = key::read(&mut rest, column_type(table, part.column)?, part.direction, names)?;
+        if let Some(at) = table.position(part.column) {
+            row[at] = value;
+        }
+    }
+    Ok((index, row))
+}
+
 /// Appends the values that a row has for the columns of an index. Returns whether one is NULL.
 fn write_columns(table: &Table, index: &Index, row: &[Value], out: &mut Vec<u8>) -> bool {
     let mut has_null = false;

@@ -25,6 +25,8 @@ fn descriptors_of_format_1_are_read() {
 fn jobs_and_slots_keep_their_format() {
     let running = stored(r#"{"Running":{"rest":{"start":[1],"end":[2]}}}"#);
     assert_eq!(Progress::decode(&running).unwrap().encode().unwrap(), running);
+    let backfilling = stored(r#"{"Backfilling":{"build":7,"steps":2}}"#);
+    assert_eq!(Progress::decode(&backfilling), Ok(Progress::Backfilling { build: 7, steps: 2 }));
     let statement = stored(
         r#"{"text":"t","role":10,"database":"d","settings":[["a","b"]],"time":1,"is_temporary":false,"birth":2}"#,
     );

@@ -13,4 +13,4 @@ mod write;
 pub use eval::evaluate;
 pub use execution::Execution;
 pub use runtime::{RowSource, Runtime, Sequences};
-pub use write::{as_referenced, check_deferred, maintain_view, set_constraints};
+pub use write::{as_referenced, check_deferred, duplicate_key, maintain_view, set_constraints};

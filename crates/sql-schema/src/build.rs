@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pg_query::NodeEnum as N;
 use pg_query::protobuf::{AlterTableType as T, ObjectType};
-use sql_catalog::{Build, Index, IndexKind, Shadow, Table, Target, keys};
+use sql_catalog::{Build, ColumnId, Index, IndexKind, Shadow, Table, Target, keys};
 use sql_txn::{Mark, Span};
 use sql_types::{Error, Oid, Result, Value};
 
@@ -105,6 +105,13 @@ pub(crate) async fn build_rows(
     }
 }
 
+/// If an index is a primary key, returns the first of its columns in which a whole row has NULL.
+pub(crate) fn null_in_key(table: &Table, index: &Index, row: &[Value]) -> Option<ColumnId> {
+    let mut columns =
+        index.columns.iter().filter(|_| index.kind == IndexKind::PrimaryKey).map(|part| part.column);
+    columns.find(|id| table.position(*id).and_then(|at| row.get(at)).is_some_and(Value::is_null))
+}
+
 async fn fill_shadow(
     change: &mut SchemaChange<'_>,
     table: &Table,
@@ -114,10 +121,8 @@ async fn fill_shadow(
 ) -> Result<()> {
     let (scope, mut unique) = (change.scope(), BTreeMap::new());
     while let Some(row) = scan.next(change.transaction()).await? {
-        for part in index.columns.iter().filter(|_| index.kind == IndexKind::PrimaryKey) {
-            if table.position(part.column).and_then(|at| row.get(at)).is_some_and(Value::is_null) {
-                return Err(constraint::null_violation(change, table, column(table, part.column)?)?);
-            }
+        if let Some(id) = null_in_key(table, index, &row) {
+            return Err(constraint::null_violation(change, table, column(table, id)?)?);
         }
         let mut entries = shadow.entries(&row).into_iter().peekable();
         if let Some((key, value)) = entries.next_if(|(_, value)| !value.is_empty())

@@ -181,7 +181,7 @@ impl Deref for Draft {
 }
 
 /// Returns whether the work of a build no longer fits its table.
-fn is_spoiled(build: &Build, old: &Table, new: &Table) -> bool {
+pub(crate) fn is_spoiled(build: &Build, old: &Table, new: &Table) -> bool {
     let stays = |column: &Column| {
         new.column(column.id).is_some_and(|it| (&it.name, it.ty) == (&column.name, column.ty))
     };

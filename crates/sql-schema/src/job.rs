@@ -5,6 +5,9 @@
 //! 2. Steps do the work for the older rows.
 //! 3. The statement runs again, takes the build, and commits.
 //!
+//! Indexes take a faster way. Steps [fill them from a snapshot](Backfill) before the build is added, and afterwards only
+//! the rows that have changed meanwhile are left to do.
+//!
 //! If a writer has violated the target, or a schema change has dropped the build, the statement asks for a new one. Each
 //! of these transactions changes the [`Progress`] that it has read. So any gateway may go on, and no timer affects safety.
 
@@ -12,12 +15,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use pg_query::protobuf::Node;
-use sql_catalog::{Build, JobStatement, Progress, Table, Target, keys};
+use sql_catalog::{Build, Catalog, JobStatement, Progress, Table, Target, keys};
 use sql_exec::Runtime;
 use sql_txn::{Mark, Page, Snapshot, Span, Transaction, conflict, unknown};
 use sql_types::{Error, Notice, Oid, Result, SqlState, error};
 
+use crate::backfill::Backfill;
 use crate::build::Online;
+use crate::catch_up::Step;
 use crate::change::SchemaChange;
 use crate::draft::Draft;
 use crate::mutant::{Mutant, planted};
@@ -31,6 +36,9 @@ use crate::{Request, adapt_temporaries, build};
 const MAX_ROWS: usize = 2000;
 /// How often a gateway starts the build of one job.
 const MAX_STARTS: u32 = 8;
+/// How many of these starts may use a snapshot. Until such a build has caught up, a writer that takes a unique value from
+/// another row may seem to violate it, and that can go on for ever.
+const BACKFILL_STARTS: u32 = 2;
 /// How often it tries to record a failure, or to drop a build.
 const TRIES: u32 = 5;
 
@@ -48,6 +56,7 @@ pub struct Job {
     rows: usize,
     /// The id of a build with groups, and the timestamp from which on writers record their differences.
     origin: Option<(Oid, Snapshot)>,
+    backfill: Option<Backfill>,
 }
 
 /// What has come of one transaction.
@@ -64,8 +73,8 @@ impl Job {
     /// Returns a new job. Its id is a random number.
     #[must_use]
     pub fn new(id: u64, statement: JobStatement) -> Self {
-        let (is_open, is_taken_over, committed, starts, origin) = Default::default();
-        Self { id, statement, is_open, is_taken_over, committed, starts, rows: MAX_ROWS, origin }
+        let (is_open, is_taken_over, committed, starts, origin, backfill) = Default::default();
+        Self { id, statement, is_open, is_taken_over, committed, starts, rows: MAX_ROWS, origin, backfill }
     }
 
     /// Returns a job whose gateway has fallen silent.
@@ -114,6 +123,7 @@ impl Job {
     /// Makes sure that the statement never commits, and returns the error. If it is too late, this returns the tag.
     /// It gets its transactions from `begin`.
     pub async fn fail(&mut self, error: Error, begin: &(dyn Fn() -> Transaction + Sync)) -> Result<String> {
+        self.backfill = None;
         if !self.is_open {
             return Err(error);
         }
@@ -138,7 +148,7 @@ impl Job {
     /// Returns the progress that it has found.
     async fn record_failure(&self, error: &Error, transaction: &mut Transaction) -> Result<Option<Progress>> {
         let progress = read_progress(self.id, transaction).await?;
-        if let Some(Progress::Opened | Progress::Running { .. } | Progress::Filled) = progress {
+        if !matches!(progress, None | Some(Progress::Done(_) | Progress::Failed(_))) {
             transaction.delete(keys::statement(self.id))?;
             let before = transaction.growth();
             transaction.put(keys::progress(self.id), Progress::Failed(error.message.clone()).encode()?)?;
@@ -186,8 +196,15 @@ impl Job {
             budget: runtime.budget,
             sequences: runtime.sequences,
         };
-        let (mut failure, mut filled, mark) = (None, None, runtime.transaction.mark());
-        match (progress, catalog.builds_of(self.id).next()) {
+        let (mut filled, mark) = (None, runtime.transaction.mark());
+        let is_backfilling = matches!(progress, Progress::Backfilling { .. });
+        self.backfill.take_if(|backfill| !is_backfilling || !backfill.fits(&catalog));
+        let (mut work, present) = (Ok(None), catalog.builds_of(self.id).next());
+        let worked_on = match &self.backfill {
+            Some(backfill) => Some((backfill.table.id, backfill.build.target.clone())),
+            None => present.map(|(table, build)| (table.id, build.target.clone())),
+        };
+        match (progress, present) {
             (Progress::Done(tag), _) => return Ok(Round::Done(tag)),
             (Progress::Failed(message), _) => {
                 return Err(error!(
@@ -197,15 +214,12 @@ impl Job {
             }
             (Progress::Running { rest }, Some((table, build))) => {
                 let mut change = SchemaChange::new(Request::default(), runtime, notices);
-                match self.step(&mut change, table, build, rest).await {
-                    Ok(Some(next)) => {
-                        return self.commit(next, change.transaction()).await.map(|()| Round::Again);
-                    }
-                    Ok(None) => {}
-                    Err(error) if error.state.is_transient() || is_too_large(&error) => return Err(error),
-                    // It only counts if the statement still wants this build, and finds nothing else to object to.
-                    Err(error) => failure = Some((table.id, &build.target, error)),
-                }
+                work =
+                    self.step(&mut change, table, build, rest).await.map(|next| next.map(|next| (next, 0)));
+            }
+            (Progress::Backfilling { steps, .. }, _) => {
+                let mut change = SchemaChange::new(Request::default(), runtime, notices);
+                work = Box::pin(self.backfill_step(&mut change, &catalog, steps + 1)).await;
             }
             (Progress::Filled, Some((table, build))) => {
                 let violation =
@@ -214,6 +228,17 @@ impl Job {
             }
             _ => {}
         }
+        let failure = match work {
+            Ok(Some((next, caught_up))) => {
+                self.commit(next, runtime.transaction).await?;
+                self.backfill.iter_mut().for_each(|backfill| backfill.catch_up.advance(caught_up));
+                return Ok(Round::Again);
+            }
+            Ok(None) => None,
+            Err(error) if error.state.is_transient() || is_too_large(&error) => return Err(error),
+            // It only counts if the statement still wants this build, and finds nothing else to object to.
+            Err(error) => Some(error),
+        };
         runtime.transaction.roll_back_to(mark);
 
         let request = Request { node, text: &self.statement.text, ..Request::default() };
@@ -223,8 +248,11 @@ impl Job {
         let Online::Wanted(table, target) = change.take_online() else {
             return self.publish(result?, runtime.transaction).await;
         };
-        if let Some((.., error)) = failure.filter(|(id, failed, _)| *id == table && failed.is_like(&target)) {
-            return Err(error);
+        if let Some((error, (id, failed))) = failure.zip(worked_on) {
+            if id == table && failed.is_like(&target) {
+                return Err(error);
+            }
+            self.backfill = None;
         }
         runtime.transaction.roll_back_to(mark);
         self.start(table, *target, runtime.transaction).await
@@ -237,26 +265,73 @@ impl Job {
         self.commit(Progress::Done(tag.clone()), transaction).await.map(|()| Round::Done(tag))
     }
 
-    /// Adds a build to a table, in place of any earlier one of the job.
+    /// Begins a build in place of any earlier one of the job, or adds the build that has been backfilled to its table.
     async fn start(&mut self, table: Oid, target: Target, transaction: &mut Transaction) -> Result<Round> {
+        let mut draft = without_builds(self.id, transaction)?;
+        let table = draft.table(table)?.clone();
+        if let Some(backfill) = &self.backfill
+            && backfill.adopt(&table, &target, transaction).await?
+        {
+            draft.edit_table(table.id, |table| table.builds.push(backfill.build.clone()))?;
+            draft.flush(transaction)?;
+            let progress = Progress::Backfilling { build: backfill.build.id(), steps: 0 };
+            return self.commit(progress, transaction).await.map(|()| Round::Again);
+        }
+        self.backfill = None;
         if self.starts == MAX_STARTS {
             return Ok(Round::Failed(conflict().with_detail(format!(
                 "It has started over {MAX_STARTS} times, because others kept writing rows that violate it, or changing its table."
             ))));
         }
-        let mut draft = without_builds(self.id, transaction)?;
-        let count = if let Target::PrimaryKey(_) = target { draft.table(table)?.storage_count() } else { 1 };
-        let first = transaction.new_ids(count).await?;
-        draft.edit_table(table, |table| {
-            table.builds.push(Build { job: self.id, storages: first..first + count, target })
-        })?;
+        let backfill = match self.starts < BACKFILL_STARTS {
+            true => Backfill::begin(self.id, table.clone(), &target, transaction).await?,
+            false => None,
+        };
+        let progress = match &backfill {
+            Some(backfill) => Progress::Backfilling { build: backfill.build.id(), steps: 1 },
+            None => {
+                let count = target.storage_count(&table);
+                let first = transaction.new_ids(count).await?;
+                let build = Build { job: self.id, storages: first..first + count, target };
+                draft.edit_table(table.id, |table| table.builds.push(build))?;
+                Progress::Running { rest: None }
+            }
+        };
         draft.flush(transaction)?;
         let birth = transaction.database().written(keys::BIRTH.into()).await?;
         transaction
             .put(keys::statement(self.id), JobStatement { birth, ..self.statement.clone() }.encode()?)?;
-        self.commit(Progress::Running { rest: None }, transaction).await?;
-        self.starts += 1;
+        self.commit(progress, transaction).await?;
+        (self.starts, self.backfill) = (self.starts + 1, backfill);
         Ok(Round::Again)
+    }
+
+    /// Fills the indexes from their snapshot, or catches up once their table has the build. Returns the progress, and for
+    /// how many rows it has caught up. With `None`, the statement has to run, and then [start](Job::start).
+    async fn backfill_step(
+        &mut self,
+        change: &mut SchemaChange<'_>,
+        catalog: &Catalog,
+        steps: u64,
+    ) -> Result<Option<(Progress, usize)>> {
+        let Some(backfill) = &mut self.backfill else { return Ok(None) };
+        let id = backfill.build.id();
+        let progress = Progress::Backfilling { build: id, steps };
+        if let Some((table, build)) = catalog.builds_of(self.id).find(|(_, build)| build.id() == id) {
+            // If the snapshot is lost, the start finds that these indexes have been adopted before.
+            return Ok(match backfill.catch_up.step(change, table, build, self.rows).await? {
+                Step::Rows(rows) => Some((progress, rows)),
+                Step::Done => Some((Progress::Filled, 0)),
+                Step::Lost => None,
+            });
+        }
+        let Some(backfill) = self.backfill.take_if(|backfill| !backfill.is_filled()) else { return Ok(None) };
+        self.backfill = match backfill.step(change).await {
+            // The small transactions of a later start need no scratch space.
+            Err(error) if error.state == SqlState::CONFIGURATION_LIMIT_EXCEEDED => return Ok(None),
+            result => Some(result?),
+        };
+        Ok(Some((progress, 0)))
     }
 
     /// Does the work for the next rows, and returns the progress. With `None`, the build has to start over.

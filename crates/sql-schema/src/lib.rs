@@ -6,7 +6,9 @@
 
 mod adapt;
 mod alter;
+mod backfill;
 mod build;
+mod catch_up;
 mod change;
 mod check;
 mod column;

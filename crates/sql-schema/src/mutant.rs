@@ -10,6 +10,12 @@ mutants::mutants! {
     GroupsAreBuiltFromPresent,
     /// A build is published although a writer has reported a violation.
     BuildIgnoresViolation,
+    /// Indexes that were filled from a snapshot are used although their table has been rewritten since.
+    BackfillIgnoresSchemaChange,
+    /// A build catches up only to some moment before writers maintain it.
+    CatchUpEndsEarly,
+    /// A build that catches up leaves the entries that the changed rows had at its snapshot.
+    CatchUpKeepsOldEntries,
     /// Temporary objects stay as they are when another session drops or alters what they depend on.
     TemporaryIgnoresDrop,
 }

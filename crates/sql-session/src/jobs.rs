@@ -87,7 +87,9 @@ impl Gateway {
         for (key, (value, rounds)) in records.all() {
             let id = key[keys::PROGRESS.len()..].try_into().map(u64::from_be_bytes);
             let id = id.map_err(|_| Error::corrupt("the key of a build"))?;
-            if let Progress::Running { .. } | Progress::Filled = Progress::decode(value)? {
+            if let Progress::Running { .. } | Progress::Backfilling { .. } | Progress::Filled =
+                Progress::decode(value)?
+            {
                 ended.retain(|job| *job != id);
                 if *rounds >= TIMEOUT_ROUNDS {
                     return self.take_over(id, report).await;

@@ -24,6 +24,7 @@ mod sequences;
 mod session;
 mod settings;
 mod statement;
+mod stretch;
 mod utility;
 
 pub use client::{Client, Event, Login};

@@ -23,7 +23,7 @@ pub use stage::{Check, Intent, Locks, Owner, Stage, Staged};
 pub use store::{
     Change, ChangesPage, Condition, Event, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
 };
-pub use transaction::{CachedValues, Deferred, Growth, Load, Mark, Transaction, View};
+pub use transaction::{Bulk, CachedValues, Deferred, Growth, Load, Mark, Transaction, View};
 
 /// Returns the error `40001`, after which a transaction can start over.
 #[must_use]

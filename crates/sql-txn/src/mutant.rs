@@ -78,8 +78,12 @@ mutants::mutants! {
     ReplayKeepsLocksForEver,
     /// A replay gets the ids of a storage that an earlier attempt has filled.
     ReplayReusesFilledStorage,
-    /// A load does not look for its keys in its earlier batches.
+    /// A load does not look for its sorted keys among those that it has written.
     LoadMissesEarlierBatches,
+    /// A load keeps only the first of two rows that are neighbours in its merge.
+    LoadMissesNeighbours,
+    /// A load whose writes are rejected sends them without their condition in the end.
+    RejectedLoadGoesOn,
     /// The chunks of a large value are read at a fresh timestamp, and not at that of their row.
     ChunksAreReadInPresent,
     /// The chunks of a large value stay when it is replaced.

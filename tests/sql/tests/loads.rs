@@ -26,6 +26,22 @@ async fn a_load_may_exceed_the_memory() {
 }
 
 #[tokio::test]
+async fn unsorted_rows_may_exceed_the_scratch_space() {
+    let (_cluster, gateway) =
+        Gateway::with_node(&["--memory-bytes", "64MiB", "--scratch-bytes", "24MiB"]).await;
+    let mut loader = gateway.connect().await;
+    loader.rows(TABLE).await;
+    let data = String::from_iter((0..40_000).map(|n| format!("{}\t{n:1000}\t{n}\n", n * 7919 % 40_000)));
+    for (last, detail) in [("7919\tagain\t-1", "Key (id)=(7919)"), ("-1\tagain\t5", "Key (n)=(5)")] {
+        let failure =
+            loader.copy("COPY t FROM STDIN", [&data, last].concat().as_bytes()).await.failure.unwrap();
+        assert_eq!((&*failure.state, failure.detail), ("23505", format!("{detail} already exists.")));
+    }
+    assert_eq!(loader.copy("COPY t FROM STDIN", data.as_bytes()).await.tags, ["COPY 40000"]);
+    assert_eq!(loader.rows("CALL kv_check('t')").await, ["t_n_idx|40000"]);
+}
+
+#[tokio::test]
 async fn a_load_that_fails_leaves_the_table_as_it_was() {
     let (_cluster, gateway) = Gateway::with_node(&[]).await;
     let (mut loader, mut other) = (gateway.connect().await, gateway.connect().await);

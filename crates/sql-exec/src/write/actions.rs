@@ -25,9 +25,6 @@ pub(super) fn note(
     cx: &mut Context<'_>,
 ) -> Result<()> {
     let Change { old, new } = change;
-    if cx.transaction.is_loading() {
-        return Ok(());
-    }
     for reference in references {
         let (Some(old), key) = (old, reference.key()) else { break };
         let values = project(table, &old.values, &key.parent_columns);

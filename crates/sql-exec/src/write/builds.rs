@@ -56,7 +56,8 @@ async fn replace_entries(shadow: &Shadow, rows: [Option<&[Value]>; 2], cx: &mut 
     let removed = old.first().filter(|_| !planted(Mutant::DeleteRemovesEntryOfOtherRow));
     for (key, _) in removed.into_iter().chain(new.first()).filter(|(_, value)| !value.is_empty()) {
         let holder = cx.transaction.get(key.clone(), Mark::LATEST).await?;
-        is_own &= holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| *own == holder));
+        is_own &=
+            holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| shadow.is_same_row(own, &holder)));
     }
     old.into_iter().try_for_each(|(key, _)| cx.transaction.delete(key))?;
     new.into_iter().try_for_each(|(key, value)| cx.transaction.put(key, value)).map(|()| is_own)

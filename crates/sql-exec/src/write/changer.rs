@@ -15,7 +15,7 @@ use crate::context::Context;
 /// A whole row, with its key and value in each of [`Table::all_indexes`].
 pub(super) struct Row {
     pub values: Vec<Value>,
-    entries: Vec<(Bytes, Bytes)>,
+    pub entries: Vec<(Bytes, Bytes)>,
 }
 
 impl Row {

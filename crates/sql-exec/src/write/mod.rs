@@ -8,6 +8,7 @@ mod builds;
 mod changer;
 mod checks;
 mod events;
+mod load;
 mod references;
 mod upsert;
 mod views;
@@ -24,6 +25,7 @@ pub(crate) use actions::finish;
 use changer::{Change, Changer, Row};
 pub use checks::{check_deferred, set_constraints};
 pub(crate) use events::Events;
+pub use load::duplicate_key;
 pub use references::as_referenced;
 pub use views::maintain_view;
 
@@ -48,6 +50,10 @@ pub(crate) async fn run(write: &Write<Operator>, wants_rows: bool, cx: &mut Cont
         WriteKind::Update { .. } | WriteKind::Delete { .. } => None,
     };
     let mut input = build(cx.plan, &write.input)?;
+    if cx.transaction.is_loading() {
+        written.count = Box::pin(load::insert(write, &changer, &mut *input, cx)).await?;
+        return Ok(written);
+    }
     loop {
         let (mut batch, mut kept, mut memory) = (Vec::new(), Vec::new(), cx.budget.reserve());
         // An error here belongs to a later row than those of the batch, so theirs come first.

@@ -1,23 +1,36 @@
 //! Divides a line of text or CSV into its fields.
 
+use std::borrow::Cow;
+
 use sql_types::{Result, bail, text};
 
 use super::{Format, Layout};
 
-/// Returns up to `most` fields. `None` is NULL.
-pub(super) fn split(line: &str, layout: &Layout, most: usize) -> Result<Vec<Option<String>>> {
-    let (mut rest, mut fields) = (line.as_bytes(), Vec::new());
-    while fields.len() < most {
+/// The fields of a line. `None` is NULL.
+pub(super) type Fields<'a> = Vec<Option<Cow<'a, str>>>;
+
+/// Returns up to `most` fields.
+pub(super) fn split<'a>(line: &'a str, layout: &Layout, most: usize) -> Result<Fields<'a>> {
+    let (mut start, mut fields) = (0, Vec::with_capacity(most));
+    let mark = if let Format::Csv { quote, .. } = layout.format { quote } else { b'\\' };
+    while fields.len() < most
+        && let Some(rest) = line.as_bytes().get(start..)
+    {
+        let plain = rest.iter().take_while(|byte| **byte != layout.delimiter && **byte != mark).count();
+        let whole = line.get(start..start + plain).filter(|_| rest.get(plain) != Some(&mark));
         let mut field = Vec::new();
         let length = match layout.format {
+            _ if whole.is_some() => plain,
             Format::Csv { quote, escape } => unquote(rest, layout.delimiter, quote, escape, &mut field)?,
             _ => unescape(rest, layout.delimiter, &mut field),
         };
-        // A field with quotes is never NULL, because what stands for that has none.
-        let is_null = rest[..length] == *layout.null.as_bytes();
-        fields.push(if is_null { None } else { Some(text::from_bytes(&field)?.to_owned()) });
-        let Some(later) = rest.get(length + 1..) else { break };
-        rest = later;
+        fields.push(match whole {
+            // A field with quotes is never NULL, because what stands for that has none.
+            _ if rest[..length] == *layout.null.as_bytes() => None,
+            Some(whole) => Some(whole.into()),
+            None => Some(text::from_bytes(&field)?.to_owned().into()),
+        });
+        start += length + 1;
     }
     Ok(fields)
 }

@@ -33,7 +33,11 @@ impl Lines {
         }
         let (rest, mut at, mut is_quoted, number) = (&data[self.at..], 0, false, self.number);
         self.number += 1;
+        let marks = if let Format::Csv { quote, escape } = format { [quote, escape] } else { [b'\\'; 2] };
+        let is_plain =
+            |byte: &&u8| !matches!(byte, b'\r' | b'\n') && **byte != marks[0] && **byte != marks[1];
         loop {
+            at += rest.iter().skip(at).take_while(is_plain).count();
             if self.is_partial && at + LOOK_AHEAD > rest.len() {
                 self.number = number;
                 return Ok(None);

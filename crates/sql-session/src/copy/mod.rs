@@ -12,7 +12,7 @@ mod write;
 use sql_types::Type;
 
 pub(crate) use encoding::Encoding;
-pub(crate) use pieces::{Kept, Pieces};
+pub(crate) use pieces::Pieces;
 pub(crate) use read::{Data, Reader};
 pub(crate) use write::Writer;
 

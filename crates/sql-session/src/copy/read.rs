@@ -6,6 +6,7 @@ use bytes::Bytes;
 use sql_exec::RowSource;
 use sql_types::{Budget, Context, Error, Reservation, Result, Value, bail, binary, error, text};
 
+use super::fields::Fields;
 use super::lines::Lines;
 use super::{Column, Format, Header, Layout, SIGNATURE, fields};
 
@@ -90,12 +91,12 @@ impl Reader {
         Ok(())
     }
 
-    /// Returns the fields of the next line, with at most one more than there are columns.
-    fn fields(&mut self) -> Result<Option<Vec<Option<String>>>> {
+    /// Passes the fields of the next line to `read`, with at most one more than there are columns.
+    fn fields<T>(&mut self, read: impl FnOnce(Fields<'_>, &Layout) -> Result<T>) -> Result<Option<T>> {
         let Layout { format, encoding, columns, .. } = &*self.layout;
         let Some(line) = self.lines.next(bytes(&self.data), *format)? else { return Ok(None) };
         let most = if columns.is_empty() && line.is_empty() { 0 } else { columns.len() + 1 };
-        fields::split(&encoding.decode(bounded(line)?)?, &self.layout, most).map(Some)
+        read(fields::split(&encoding.decode(bounded(line)?)?, &self.layout, most)?, &self.layout).map(Some)
     }
 
     fn text_row(&mut self, context: Context<'_>) -> Result<Option<Vec<Value>>> {
@@ -107,29 +108,13 @@ impl Reader {
             Header::Match if self.lines.number == 0 => self.check_header()?,
             _ => {}
         }
-        let Some(fields) = self.fields()? else { return Ok(None) };
-        let (Layout { columns, null, .. }, count) = (&*self.layout, fields.len());
-        if count > columns.len() {
-            bail!(BAD_COPY_FILE_FORMAT, "extra data after last expected column");
-        }
-        let value = |(column, field): (&Column, Option<String>)| match field
-            .as_ref()
-            .or(column.force_not_null.then_some(null))
-        {
-            Some(text) if !(column.force_null && field.as_ref() == Some(null)) => {
-                text::parse(text, column.ty, context).map_err(|error| in_field(error, column, text))
-            }
-            _ => Ok(Value::Null),
-        };
-        let row = columns.iter().zip(fields).map(value).collect::<Result<_>>()?;
-        match columns.get(count) {
-            Some(column) => bail!(BAD_COPY_FILE_FORMAT, "missing data for column \"{}\"", column.name),
-            None => Ok(Some(row)),
-        }
+        self.fields(|fields, layout| parse_fields(fields, layout, context))
     }
 
     fn check_header(&mut self) -> Result<()> {
-        let (names, columns) = (self.fields()?.unwrap_or_default(), &self.layout.columns);
+        let names =
+            self.fields(|names, _| Ok(Vec::from_iter(names.into_iter().map(|name| name.map(String::from)))))?;
+        let (names, columns) = (names.unwrap_or_default(), &self.layout.columns);
         if self.lines.number == 0 {
             // The rest of the line is yet to come.
             return Ok(());
@@ -180,6 +165,29 @@ impl Reader {
         }
         self.lines.at = bytes(&self.data).len() - rest.len();
         Ok(Some(row))
+    }
+}
+
+fn parse_fields(
+    fields: Fields<'_>,
+    Layout { columns, null, .. }: &Layout,
+    context: Context<'_>,
+) -> Result<Vec<Value>> {
+    if fields.len() > columns.len() {
+        bail!(BAD_COPY_FILE_FORMAT, "extra data after last expected column");
+    }
+    let mut row = Vec::with_capacity(columns.len());
+    for (column, field) in columns.iter().zip(&fields) {
+        row.push(match field.as_deref().or(column.force_not_null.then_some(null)) {
+            Some(text) if !(column.force_null && field.as_deref() == Some(null)) => {
+                text::parse(text, column.ty, context).map_err(|error| in_field(error, column, text))?
+            }
+            _ => Value::Null,
+        });
+    }
+    match columns.get(row.len()) {
+        Some(column) => bail!(BAD_COPY_FILE_FORMAT, "missing data for column \"{}\"", column.name),
+        None => Ok(row),
     }
 }
 

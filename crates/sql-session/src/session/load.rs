@@ -3,10 +3,11 @@
 use std::mem::replace;
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::try_join;
 use sql_catalog::OnCommit;
-use sql_exec::RowSource;
+use sql_exec::{RowSource, duplicate_key};
 use sql_spill::Tape;
-use sql_txn::{Load, conflict};
+use sql_txn::{Bulk, Load, conflict};
 use sql_types::{Context, Oid, Result, Value};
 
 use super::Session;
@@ -18,8 +19,12 @@ use crate::lock;
 use crate::sequences::SequenceValues;
 use crate::statement::Planned;
 
-/// A load begins, and then goes on, once there are this many bytes of data for each change that one write may have.
+/// A load begins once there are this many bytes of data for each change that one write may have.
 const BYTES_PER_CHANGE: usize = 100;
+/// It then goes on with this many times as much. Its writes pause while it waits for data.
+const LATER_FACTOR: usize = 3;
+/// That takes at most this fraction of the memory.
+const MEMORY_SHARE: usize = 16;
 
 pub(super) enum Loading {
     Undecided,
@@ -30,7 +35,7 @@ pub(super) enum Loading {
 }
 
 pub(super) struct Running {
-    load: Load,
+    table: Oid,
     insert: Arc<Planned>,
     reader: Arc<Mutex<Reader>>,
     rows: u64,
@@ -64,7 +69,9 @@ impl Session {
         let mut least = self.gateway.database.limits().operations * BYTES_PER_CHANGE;
         if let Loading::Running(running) = &receiving.loading {
             // The reader starts a long row again each time, so the amount has to double.
-            least = least.max(lock(&running.reader).unread_bytes());
+            least = (least * LATER_FACTOR)
+                .min(self.identity.budget.limit() / MEMORY_SHARE)
+                .max(lock(&running.reader).unread_bytes());
         }
         if !is_last && receiving.data.size() < least {
             return Ok(());
@@ -82,7 +89,7 @@ impl Session {
         let data = replace(&mut receiving.data, Data::new(&self.identity.budget));
         lock(&running.reader).extend(&data, is_last, &self.identity.budget)?;
         // A replay would only meet the same conflict again.
-        interruptible(&*client, self.load_rows(running)).await.inspect_err(|error| {
+        interruptible(&*client, self.load_rows(running, is_last)).await.inspect_err(|error| {
             if error.state.is_conflict() {
                 self.log.abandon();
             }
@@ -95,29 +102,42 @@ impl Session {
             return Ok(Loading::Declined);
         }
         let mark = self.transaction()?.mark();
-        let Some(load) = self.transaction()?.begin_load(&table).await? else { return Ok(Loading::Declined) };
+        if !self.transaction()?.begin_load(&table).await? {
+            return Ok(Loading::Declined);
+        }
         let insert = self.plan_text(&copy.text, &copy.types);
         if insert.is_err() {
             self.transaction()?.roll_back_to(mark);
         }
         let reader = Arc::new(Mutex::new(copy.reader.clone()));
-        Ok(Loading::Running(Box::new(Running { load, insert: insert?, reader, rows: 0 })))
+        Ok(Loading::Running(Box::new(Running { table: table.id, insert: insert?, reader, rows: 0 })))
     }
 
-    async fn load_rows(&mut self, running: &mut Running) -> Result<()> {
-        let rows = self.gateway.database.limits().operations / 2;
+    /// Reads the rows that have arrived, while the rows before them are written.
+    async fn load_rows(&mut self, running: &mut Running, is_last: bool) -> Result<()> {
         loop {
-            let (scope, mark) = (self.scope()?, self.transaction()?.begin_batch(&running.load).await?);
+            let (scope, bulk) = (self.scope()?, self.transaction()?.loading()?);
+            let ((rows, _), sending) = (bulk.step(), bulk.send());
             let mut execution = self.new_execution(&running.insert, Vec::new(), &scope)?;
             execution.insert_all(Box::new(Batch { reader: running.reader.clone(), rows }));
-            execution.next(&mut self.runtime(&scope)?.0).await?;
+            try_join(sending, execution.next(&mut self.runtime(&scope)?.0)).await?;
             self.leave(scope);
-            self.transaction()?.end_batch(&mut running.load, mark).await?;
             running.rows += execution.changed();
+            self.merge_while(running.table, Bulk::is_crowded).await?;
             if execution.changed() < rows as u64 {
-                return Ok(());
+                return self.merge_while(running.table, |bulk| is_last && !bulk.is_written()).await;
             }
         }
+    }
+
+    async fn merge_while(&mut self, table: Oid, goes_on: impl Fn(&Bulk) -> bool) -> Result<()> {
+        while goes_on(self.transaction()?.loading()?) {
+            if let Some(key) = self.transaction()?.loading()?.merge().await? {
+                let scope = self.scope()?;
+                return Err(duplicate_key(self.transaction()?.catalog().table(table)?, &key, &scope)?);
+            }
+        }
+        Ok(())
     }
 
     /// Returns all rows, once the client has sent the last.
@@ -132,7 +152,7 @@ impl Session {
         };
         let (sequences, random) = (self.state.sequences.clone(), lock(&self.identity.inputs).position());
         Ok(Copied::InStore(Arc::new(Loaded {
-            load: Arc::new(running.load),
+            load: Arc::new(self.transaction()?.end_load()?),
             rows: running.rows,
             sequences,
             random,

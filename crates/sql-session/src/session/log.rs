@@ -1,23 +1,22 @@
 //! The steps of a transaction, for its replay. Those of a long transaction spill.
 
-use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::iter::{from_fn, once};
+use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes};
 use sql_spill::{Allowance, Position, Tape, Workspace};
+use sql_types::Result;
 use sql_types::datetime::Timestamp;
-use sql_types::{Error, Result};
 use sql_wire::Request;
 
 use super::step::{Action, Step};
 use super::{Portals, State};
-use crate::copy::Kept;
-use crate::lock;
+use crate::stretch::Stretch;
 
 /// How many steps a log has room for between transactions.
 const SPARE_STEPS: usize = 64;
 /// How many spilled steps a replay reads at once.
-const PAGE_STEPS: u64 = 64;
+const PAGE_STEPS: usize = 64;
 
 /// The first byte of a packed step.
 const REQUEST: u8 = 0;
@@ -32,34 +31,25 @@ pub(super) struct Log {
     is_abandoned: bool,
     workspace: Workspace,
     memory: Allowance,
-    /// The steps that did not fit into memory.
-    tape: Option<Arc<Mutex<Tape<Bytes>>>>,
+    /// The start of the tape for the steps that did not fit into memory.
+    tape: Option<Stretch>,
     /// The data of the first small `COPY`, whose tape later ones share.
-    copied: Option<Kept>,
+    copied: Option<Stretch>,
 }
 
-/// Steps that follow each other on a tape.
-#[derive(Clone)]
-pub(super) struct Spilled {
-    tape: Arc<Mutex<Tape<Bytes>>>,
-    numbers: Range<u64>,
-}
-
-impl Spilled {
-    /// Removes the first steps, and returns them, followed by a step for the rest.
-    pub fn unfold(mut self, time: Timestamp) -> Result<Vec<Step>> {
-        let (mut position, mut steps) = (Position::at(self.numbers.start), Vec::new());
-        let mut bytes = 0;
-        while position.number() < self.numbers.end.min(self.numbers.start + PAGE_STEPS) && bytes < 1 << 20 {
-            let packed =
-                lock(&self.tape).read(&mut position)?.ok_or_else(|| Error::internal("a log lacks a step"))?;
-            bytes += packed.len();
-            steps.push(unpack(packed));
-        }
-        self.numbers.start = position.number();
-        steps.extend((!self.numbers.is_empty()).then(|| repeated(Action::Spilled(self), time)));
-        Ok(steps)
+/// Returns the first of some spilled steps, followed by a step for the rest.
+pub(super) fn unfold(mut spilled: Stretch, time: Timestamp) -> Result<Vec<Step>> {
+    let (mut position, mut steps, mut bytes) = (spilled.start(), Vec::new(), 0);
+    while steps.len() < PAGE_STEPS
+        && bytes < 1 << 20
+        && let Some(packed) = spilled.read(&mut position)?
+    {
+        bytes += packed.len();
+        steps.push(unpack(packed));
     }
+    spilled.numbers.start = position.number();
+    steps.extend((!spilled.numbers.is_empty()).then(|| repeated(Action::Spilled(spilled), time)));
+    Ok(steps)
 }
 
 fn repeated(action: Action, time: Timestamp) -> Step {
@@ -116,19 +106,17 @@ impl Log {
     }
 
     fn spill(&mut self, step: &Step, body: usize) -> Result<()> {
-        let tape = self.tape.get_or_insert_with(|| Arc::new(Mutex::new(Tape::new(self.workspace.clone()))));
+        let tape = self.tape.get_or_insert_with(|| Stretch::all(Tape::new(self.workspace.clone())));
         let Some(packed) = pack(step) else {
             self.memory.grow(2 * size_of::<Step>() + body)?;
             self.steps.push(repeated(step.action.clone(), step.time));
             return Ok(());
         };
-        let number = lock(tape).len();
-        lock(tape).push(packed)?;
+        let spilled = tape.append(once(Ok(packed)))?;
         match self.steps.last_mut().map(|last| &mut last.action) {
-            Some(Action::Spilled(last)) if last.numbers.end == number => last.numbers.end += 1,
+            Some(Action::Spilled(last)) if last.numbers.end == spilled.numbers.start => last.numbers.end += 1,
             _ => {
                 self.memory.grow(2 * size_of::<Step>())?;
-                let spilled = Spilled { tape: tape.clone(), numbers: number..number + 1 };
                 self.steps.push(repeated(Action::Spilled(spilled), step.time));
             }
         }
@@ -136,11 +124,14 @@ impl Log {
     }
 
     /// Keeps the data of a `COPY`. A finished tape never spills, so many small ones would use up the memory.
-    pub fn keep(&mut self, pieces: Tape<Bytes>) -> Result<Kept> {
+    pub fn keep(&mut self, pieces: Tape<Bytes>) -> Result<Stretch> {
         match &self.copied {
-            _ if self.is_abandoned || pieces.has_spilled() => Ok(Kept::alone(pieces)),
-            Some(first) => first.followed_by(&pieces),
-            None => Ok(self.copied.insert(Kept::alone(pieces)).clone()),
+            _ if self.is_abandoned || pieces.has_spilled() => Ok(Stretch::all(pieces)),
+            Some(first) => {
+                let mut position = Position::default();
+                first.append(from_fn(|| pieces.read(&mut position).transpose()))
+            }
+            None => Ok(self.copied.insert(Stretch::all(pieces)).clone()),
         }
     }
 

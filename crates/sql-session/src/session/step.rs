@@ -11,11 +11,11 @@ use sql_types::{Error, Reservation, Result, SqlState};
 use sql_wire::{Kind, Request, Response, TransactionStatus};
 
 use super::load::Loaded;
-use super::log::Spilled;
+use super::log::unfold;
 use super::{Block, Ending, Session};
 use crate::client::interruptible;
-use crate::copy::Kept;
 use crate::output::Replay;
+use crate::stretch::Stretch;
 use crate::{Event, lock};
 
 /// A simple query with several statements.
@@ -27,7 +27,7 @@ pub(super) struct Script {
 /// The rows of `COPY FROM`.
 #[derive(Clone)]
 pub(super) enum Copied {
-    InGateway(Kept),
+    InGateway(Stretch),
     InStore(Arc<Loaded>),
 }
 
@@ -46,7 +46,7 @@ pub(super) enum Action {
     /// Sends `ReadyForQuery`, after `Sync` or after a simple query.
     Ready { is_sync: bool },
     /// Stands for steps of a replay that are in scratch space.
-    Spilled(Spilled),
+    Spilled(Stretch),
 }
 
 impl Action {
@@ -93,7 +93,7 @@ impl Session {
             && let Some(step) = self.queue.pop_front()
         {
             if let Action::Spilled(spilled) = step.action {
-                spilled.unfold(step.time)?.into_iter().rev().for_each(|step| self.queue.push_front(step));
+                unfold(spilled, step.time)?.into_iter().rev().for_each(|step| self.queue.push_front(step));
                 continue;
             }
             self.log.record(&step, &self.state, &self.portals);

@@ -11,9 +11,12 @@ use futures_util::future::try_join_all;
 use sql_catalog::keys;
 use sql_types::Result;
 
-use crate::{Condition, Outcome, Span, Store, Write};
+use super::Database;
+use crate::{Condition, Outcome, Span, Store, Write, lock};
 
 const POLL: Duration = Duration::from_secs(1);
+/// The pause between two steps while the gateway fills storage, which often replaces what is being deleted.
+const YIELD: Duration = Duration::from_millis(100);
 /// The most keys that a step deletes, with those of its jobs. Larger writes would hold up those of clients.
 const STEP_KEYS: usize = 500;
 /// The most jobs that share their first step. One statement can leave hundreds, which would otherwise pile up.
@@ -34,16 +37,16 @@ impl Job {
     }
 }
 
-pub(super) async fn run(store: &dyn Store) {
+pub(super) async fn run(database: &Database) {
     loop {
-        store.sleep(POLL).await;
+        database.sleep(POLL).await;
         // The next round tries again, and clients hear of a store that fails.
-        let _ = run_all(store).await;
+        let _ = run_all(database).await;
     }
 }
 
-async fn run_all(store: &dyn Store) -> Result<()> {
-    let limits = store.limits();
+async fn run_all(database: &Database) -> Result<()> {
+    let (store, limits) = (database.store(), database.limits());
     let step_keys = STEP_KEYS.min(limits.operations).min(limits.request_bytes / limits.key_bytes / 2).max(2);
     let mut rest = Some(Span::prefix(keys::JOBS));
     while let Some(span) = rest {
@@ -54,6 +57,9 @@ async fn run_all(store: &dyn Store) -> Result<()> {
             for job in step(store, jobs, step_keys).await? {
                 let mut left = vec![job];
                 while !left.is_empty() {
+                    if !lock(&database.0.loads).is_empty() {
+                        store.sleep(YIELD).await;
+                    }
                     left = step(store, &left, step_keys).await?;
                 }
             }

@@ -136,14 +136,8 @@ impl Database {
             groups::watch(self),
             loads::watch(self),
         );
-        join5(
-            jobs::run(self.store()),
-            watchers,
-            sequences::watch(self),
-            owners::watch(self),
-            snapshots::watch(self),
-        )
-        .await;
+        join5(jobs::run(self), watchers, sequences::watch(self), owners::watch(self), snapshots::watch(self))
+            .await;
     }
 
     /// Returns the timestamp of the write that has set a key, if that has a value now.

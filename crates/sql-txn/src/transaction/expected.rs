@@ -5,7 +5,7 @@ use bytes::Bytes;
 use sql_spill::{Tree, Workspace};
 use sql_types::{Error, Result};
 
-use crate::{Check, Span};
+use crate::{Change, Check, Span};
 
 const CHECKS: [Check; 3] = [Check::Unchanged, Check::Exists, Check::Absent];
 /// The value that stands for each of those.
@@ -18,6 +18,10 @@ pub(super) struct Expected(Tree);
 fn decode(value: Option<Bytes>) -> Result<Check> {
     let check = value.and_then(|value| CHECKS.get(usize::from(*value.first()?)).copied());
     check.ok_or_else(|| Error::internal("an expected key has no check"))
+}
+
+fn decode_all(changes: Vec<Change>) -> Result<Checks> {
+    changes.into_iter().map(|(key, value)| Ok((key, decode(value)?))).collect()
 }
 
 impl Expected {
@@ -44,18 +48,11 @@ impl Expected {
     /// Returns the first `most` keys of a span, and the key after them, if there is one.
     pub fn page(&mut self, span: &Span, most: usize) -> Result<(Checks, Option<Bytes>)> {
         let page = self.0.page(&span.start[..]..&span.end[..], false, 0, most)?;
-        let checks = page.changes.into_iter().map(|(key, value)| Ok((key, decode(value)?)));
-        Ok((checks.collect::<Result<_>>()?, page.next))
+        Ok((decode_all(page.changes)?, page.next))
     }
 
     /// Returns all keys of a span, of which there must be few enough for memory.
-    pub fn all_in(&mut self, mut span: Span) -> Result<Checks> {
-        let mut all = Vec::new();
-        loop {
-            let (page, next) = self.page(&span, usize::MAX)?;
-            all.extend(page);
-            let Some(next) = next else { return Ok(all) };
-            span.start = next;
-        }
+    pub fn all_in(&mut self, span: Span) -> Result<Checks> {
+        decode_all(self.0.all_in(&span.start[..]..&span.end[..])?)
     }
 }

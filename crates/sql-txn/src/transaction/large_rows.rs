@@ -47,9 +47,6 @@ impl Transaction {
 
     /// Notes the pointers that a key has at the snapshot, or with `None` that the transaction has given it a large row.
     fn note_large_row(&mut self, key: &[u8], stub: Option<&[u8]>) -> Result<()> {
-        if self.is_loading() {
-            return Ok(());
-        }
         self.this.large_rows.get_or_insert_with(|| Sorter::new(self.workspace.clone())).push(key, 0, stub)
     }
 

@@ -1,14 +1,19 @@
 //! A transaction, over all its tries.
 
 mod audit;
+mod blind;
+mod bulk;
 mod claims;
 mod commit;
 mod deferred;
 mod expected;
+mod gaps;
 mod groups;
 mod large_rows;
 mod load;
+mod merging;
 mod old_locks;
+mod past;
 mod reading;
 mod reads;
 mod rebase;
@@ -31,12 +36,13 @@ use sql_types::{Budget, Oid, Result};
 use crate::database::LoadRecord;
 use crate::mutant::{Mutant, planted};
 use crate::{Database, Priority, Snapshot, Temporaries};
+pub use bulk::Bulk;
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
 use expected::Expected;
-use load::Batch;
 pub use load::Load;
+use load::Loading;
 pub use reading::View;
 use reads::Reads;
 use schema::Edits;
@@ -115,7 +121,7 @@ struct Attempt {
     /// The keys of the large rows that it has read or written.
     large_rows: Option<Sorter>,
     /// It is there while the attempt fills the storage of a load.
-    loading: Option<Batch>,
+    loading: Option<Box<Loading>>,
     /// The loads that it has adopted, which live as long as it does.
     loads: Vec<Arc<Load>>,
     deferrals: Deferrals,

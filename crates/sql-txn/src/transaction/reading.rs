@@ -146,6 +146,7 @@ impl Transaction {
         unknown.sort_unstable();
         unknown.dedup();
         let mut found = BTreeMap::new();
+        let unknown = if exists { unknown } else { self.scan_gaps(unknown, &mut found).await? };
         self.read_each(unknown.clone(), |position, value| {
             found.insert(unknown[position].clone(), value.is_some());
             Ok(true)
@@ -180,7 +181,7 @@ impl Transaction {
     /// conditions cannot be merged to fit into one write.
     fn note_expected(&mut self, key: &[u8], exists: bool) -> Result<bool> {
         let fits = self.may_stage || self.this.expected.volume().0 < self.database.limits().operations / 2;
-        if !fits || self.is_loading() || self.this.expected.get(key)?.is_some() {
+        if !fits || self.this.expected.get(key)?.is_some() {
             return Ok(false);
         }
         self.this.expected.insert(key, if exists { Check::Exists } else { Check::Absent }).map(|()| true)
@@ -188,10 +189,6 @@ impl Transaction {
 
     /// Makes the commit test that a key has not changed since the snapshot.
     pub(super) fn note_read(&mut self, key: &Bytes) -> Result<()> {
-        // Nobody else can write the storage of a load.
-        if self.is_loading() {
-            return Ok(());
-        }
         // Once it will have to stage, merged reads would lock the rows between its own. But no savepoint frees expected
         // keys, so a transaction that mostly reads must not fill the scratch space with them.
         let Attempt { reads, writes, expected, .. } = &self.this;
@@ -324,9 +321,7 @@ impl Transaction {
 
     /// Returns the value of a key if the store need not be asked.
     fn known(&mut self, key: &[u8], from: Mark) -> Result<Option<Option<Bytes>>> {
-        let is_absent = key.len() > self.database.limits().key_bytes
-            || self.is_new(key)
-            || self.this.loading.as_ref().is_some_and(|batch| !batch.may_have(key));
+        let is_absent = key.len() > self.database.limits().key_bytes || self.is_new(key);
         Ok(self.this.writes.get(key, from)?.or(is_absent.then_some(None)))
     }
 
@@ -338,7 +333,7 @@ impl Transaction {
 
     /// Returns the timestamp at which it reads, unless the next read is to choose the snapshot.
     fn timestamp(&self) -> Option<u64> {
-        self.this.loading.as_ref().map(|batch| batch.timestamp).or(self.this.snapshot)
+        self.this.snapshot
     }
 
     /// Notes that it is about to read a key from the store, and returns the [timestamp](Transaction::timestamp).
@@ -395,7 +390,7 @@ impl Transaction {
         Ok(())
     }
 
-    async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
+    pub(super) async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize) -> Result<Page> {
         let at = self.prepare_read(&span.start)?;
         let scan = self.database.store().scan(span, reverse, limit, at);
         if at.is_some() {

@@ -20,7 +20,7 @@ use sql_catalog::keys;
 use sql_spill::Workspace;
 use sql_types::{Error, Result, SqlState, error};
 
-use super::load::write_blindly;
+use super::blind::write_blindly;
 use super::reads::Reads;
 use super::{Mark, Transaction};
 use crate::database::{LoadRecord, OpenRecord};

@@ -57,13 +57,7 @@ impl Writes {
 
     /// Returns the latest changes in a span, of which there must be few enough for memory.
     pub fn all_in(&mut self, span: Span) -> Result<Vec<Change>> {
-        let (mut all, mut rest) = self.page(span, false, Mark::LATEST, usize::MAX)?;
-        while let Some(span) = rest {
-            let (changes, later) = self.page(span, false, Mark::LATEST, usize::MAX)?;
-            all.extend(changes);
-            rest = later;
-        }
-        Ok(all)
+        self.tree.all_in(&span.start[..]..&span.end[..])
     }
 
     /// Returns whether it may have a change in a span.
@@ -85,10 +79,7 @@ impl Writes {
 
     /// Adds a change.
     pub fn set(&mut self, key: Bytes, change: Option<Bytes>, now: Mark) -> Result<()> {
-        let key_bytes = self.limits.key_bytes;
-        if key.len() > key_bytes {
-            bail!(PROGRAM_LIMIT_EXCEEDED, "index row size {} exceeds maximum {key_bytes}", key.len());
-        }
+        check_key(&key, &self.limits)?;
         self.tree.set(key, change, now.0)
     }
 
@@ -96,4 +87,12 @@ impl Writes {
     pub fn roll_back_to(&mut self, mark: Mark, now: Mark) {
         self.tree.roll_back_to(mark.0, now.0);
     }
+}
+
+/// Fails unless the store accepts a key.
+pub(super) fn check_key(key: &[u8], &Limits { key_bytes, .. }: &Limits) -> Result<()> {
+    if key.len() > key_bytes {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "index row size {} exceeds maximum {key_bytes}", key.len());
+    }
+    Ok(())
 }

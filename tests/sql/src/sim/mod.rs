@@ -4,6 +4,7 @@
 //! too old, and the schema changes meanwhile. What the clients saw must match a serial execution that respects real
 //! time, and the indexes and views their tables. The values of a sequence must rise in real time, and follow `setval`.
 
+mod backfills;
 mod bug;
 mod catalog;
 mod client;

@@ -27,7 +27,7 @@ const TABLES: &str = "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t 
     CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u TABLE t";
 
 /// Runs a test on these tables, with limits that make a change of all their rows a staged commit.
-fn with_tables(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
+pub(super) fn with_tables(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
     with_two_gateways(async |cluster, mut a, mut b| {
         rows(&mut a, TABLES).await;
         rows(&mut b, "TABLE t").await;
@@ -38,12 +38,12 @@ fn with_tables(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
     });
 }
 
-fn count_keys(cluster: &Cluster, prefix: &[u8]) -> usize {
+pub(super) fn count_keys(cluster: &Cluster, prefix: &[u8]) -> usize {
     let data = &cluster.state().data;
     data.with_prefix(prefix, data.latest).len()
 }
 
-async fn until(cluster: &Cluster, is_true: impl Fn() -> bool) {
+pub(super) async fn until(cluster: &Cluster, is_true: impl Fn() -> bool) {
     while !is_true() {
         cluster.clock.sleep(Duration::from_micros(100)).await;
     }

@@ -11,7 +11,7 @@ use sql_spill::mutant::Mutant as Spill;
 use sql_txn::mutant::Mutant as Txn;
 
 use super::tickets::SERIES;
-use super::{Bug, catalog, staging, temporary};
+use super::{Bug, backfills, catalog, staging, temporary};
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -383,6 +383,10 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Exec(Exec::StatementSeesItsOwnWrites) => Some(TRANSFERS),
         Bug::Txn(Txn::SlotIsWrittenBlindly) => Some(GROUPS),
         Bug::Txn(Txn::LoadReplacesRows | Txn::LoadMissesEarlierBatches) => Some(LOADS),
+        Bug::Txn(Txn::LoadMissesNeighbours | Txn::RejectedLoadGoesOn)
+        | Bug::Schema(
+            Schema::BackfillIgnoresSchemaChange | Schema::CatchUpEndsEarly | Schema::CatchUpKeepsOldEntries,
+        ) => Some(BUILDS),
         Bug::Txn(
             Txn::SequenceIsWrittenBlindly
             | Txn::OvertakenPrefetchIsUsed
@@ -400,7 +404,9 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
             | Txn::RepairHasNoMargin,
         ) => Some(TICKETS),
         Bug::Txn(Txn::ParentIsNotTested) => Some(INSERTS),
-        Bug::Schema(Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent) => Some(VIEWS),
+        Bug::Schema(
+            Schema::BuildDoesNotTestRows | Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent,
+        ) => Some(VIEWS),
         Bug::Schema(Schema::BuildIgnoresViolation) => Some(VALIDATIONS),
         Bug::Catalog(Catalog::MissIsNotNoted | Catalog::WalkIsNotNoted)
         | Bug::Session(Session::PlanAddsNoFootprint)
@@ -435,8 +441,12 @@ pub fn is_about_counters(seed: u64) -> bool {
 
 /// Returns the schedule that follows a run, if its mix has any. They take turns.
 pub fn schedule(seed: u64) -> Option<fn()> {
-    let all =
-        [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES), (LARGE, staging::SCHEDULES)];
+    let all = [
+        (UNRELATED, catalog::SCHEDULES),
+        (TEMPORARY, temporary::SCHEDULES),
+        (LARGE, staging::SCHEDULES),
+        (BUILDS, backfills::SCHEDULES),
+    ];
     let (_, schedules) = all.into_iter().find(|(kind, _)| mix(seed)[0] == *kind)?;
     Some(schedules[(seed / MIXES.len() as u64 % schedules.len() as u64) as usize])
 }
