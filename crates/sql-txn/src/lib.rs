@@ -30,7 +30,7 @@ pub use store::{
     Change, ChangesPage, Condition, Event, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
 };
 pub use transaction::{
-    CachedValues, Deferred, Found, Growth, Isolation, Load, Mark, RowLock, Rules, Statement, Transaction,
+    Bulk, CachedValues, Deferred, Found, Growth, Isolation, Load, Mark, RowLock, Rules, Statement, Transaction,
     View,
 };
 

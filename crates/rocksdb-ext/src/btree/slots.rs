@@ -3,7 +3,7 @@
 use arrayvec::ArrayVec;
 
 use super::mutant::{Mutant, planted};
-use super::{Entry, Gap};
+use super::{Entry, Gap, Position};
 
 /// The most entries in a node. The CPU loads all their cache lines at once.
 pub(super) const WIDTH: usize = 32;
@@ -24,6 +24,12 @@ pub(super) struct Slots<E> {
 
 impl<E: Entry> Fences<E> {
     pub(super) const NONE: Self = Self { lower: None, upper: None };
+
+    /// Returns whether a new position lies between them.
+    pub(super) fn enclose(&self, position: Position<'_>) -> bool {
+        self.lower.is_none_or(|lower| lower.position() < position)
+            && self.upper.is_none_or(|upper| position < upper.position())
+    }
 
     fn shared(&self) -> usize {
         let (Some(lower), Some(upper)) = (&self.lower, &self.upper) else { return 0 };
@@ -75,7 +81,11 @@ impl<E: Entry> Slots<E> {
             let order = entry.position().cmp(&position);
             order.is_lt() && !planted(Mutant::TiesUnresolved) || order.is_eq() && is_after
         };
-        lower + self.slots[lower..lower + ties].partition_point(is_before)
+        match &self.slots[lower..lower + ties] {
+            // Ascending keys with a long prefix tie in every node at the end of their span, and follow all the ties.
+            [earlier @ .., last] if !is_before(last) => lower + earlier.partition_point(is_before),
+            _ => lower + ties,
+        }
     }
 
     /// Inserts an entry at its rank. There must be room.

@@ -141,7 +141,7 @@ impl Database {
             loads::watch(self),
         );
         join5(
-            jobs::run(self.store()),
+            jobs::run(self),
             watchers,
             sequences::watch(self),
             join(owners::watch(self), locks::watch(self)),

@@ -1,15 +1,20 @@
 //! A transaction, over all its tries.
 
 mod audit;
+mod blind;
+mod bulk;
 mod claims;
 mod commit;
 mod deferred;
 mod expected;
+mod gaps;
 mod groups;
 mod isolation;
 mod large_rows;
 mod load;
+mod merging;
 mod old_locks;
+mod past;
 mod reading;
 mod reads;
 mod rebase;
@@ -37,14 +42,15 @@ use crate::database::LoadRecord;
 use crate::locks::Turn;
 use crate::mutant::{Mutant, planted};
 use crate::{Database, Locker, Priority, Snapshot, Temporaries};
+pub use bulk::Bulk;
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
 use expected::Expected;
 use isolation::{Checkpoint, Earlier};
 pub use isolation::{Isolation, Rules, Statement};
-use load::Batch;
 pub use load::Load;
+use load::Loading;
 pub use reading::View;
 use reads::Reads;
 pub use row_locks::{Found, RowLock};
@@ -151,7 +157,7 @@ struct Attempt {
     /// The keys of the large rows that it has read or written.
     large_rows: Option<Sorter>,
     /// It is there while the attempt fills the storage of a load.
-    loading: Option<Batch>,
+    loading: Option<Box<Loading>>,
     /// The loads that it has adopted, which live as long as it does.
     loads: Vec<Arc<Load>>,
     deferrals: Deferrals,

@@ -160,6 +160,7 @@ impl Transaction {
         unknown.sort_unstable();
         unknown.dedup();
         let mut found = BTreeMap::new();
+        let unknown = if exists { unknown } else { self.scan_gaps(unknown, &mut found).await? };
         self.read_each(unknown.clone(), Mark::LATEST, |position, value| {
             found.insert(unknown[position].clone(), value.is_some());
             Ok(true)
@@ -195,7 +196,7 @@ impl Transaction {
     /// conditions cannot be merged to fit into one write.
     fn note_expected(&mut self, key: &[u8], exists: bool) -> Result<bool> {
         let fits = self.may_stage || self.this.expected.volume().0 < self.database.limits().operations / 2;
-        if !fits || self.is_loading() {
+        if !fits {
             return Ok(false);
         }
         match self.this.expected.get(key)? {
@@ -209,8 +210,7 @@ impl Transaction {
 
     /// Makes the commit test that a key has not changed since the snapshot, unless the statement relies on locks.
     pub fn note_read(&mut self, key: &Bytes) -> Result<()> {
-        // Nobody else can write the storage of a load.
-        if self.is_loading() || self.locks_rows() {
+        if self.locks_rows() {
             return Ok(());
         }
         // Once it will have to stage, merged reads would lock the rows between its own. But no savepoint frees expected
@@ -360,9 +360,7 @@ impl Transaction {
 
     /// Returns the value of a key if the store need not be asked.
     fn known(&mut self, key: &[u8], from: Mark) -> Result<Option<Option<Bytes>>> {
-        let is_absent = key.len() > self.database.limits().key_bytes
-            || self.is_new(key)
-            || self.this.loading.as_ref().is_some_and(|batch| !batch.may_have(key));
+        let is_absent = key.len() > self.database.limits().key_bytes || self.is_new(key);
         Ok(self.this.writes.get(key, from)?.or(is_absent.then_some(None)))
     }
 
@@ -377,11 +375,7 @@ impl Transaction {
     fn timestamp(&self, from: Mark) -> Option<u64> {
         let follows_locks =
             from == Mark::LATEST && self.locks_rows() && !planted(Mutant::ConstraintReadsSnapshot);
-        let snapshot = self
-            .this
-            .snapshot
-            .map(|snapshot| snapshot.max(if follows_locks { self.this.locked_at } else { 0 }));
-        self.this.loading.as_ref().map(|batch| batch.timestamp).or(snapshot)
+        self.this.snapshot.map(|snapshot| snapshot.max(if follows_locks { self.this.locked_at } else { 0 }))
     }
 
     /// Notes that it is about to read a key from the store.
@@ -438,7 +432,7 @@ impl Transaction {
         Ok(())
     }
 
-    async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
+    pub(super) async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
         self.prepare_read(&span.start)?;
         let at = self.timestamp(from);
         let scan = self.database.store().scan(span, reverse, limit, at);

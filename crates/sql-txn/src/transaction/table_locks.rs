@@ -33,7 +33,7 @@ fn locks_for(table: Oid, mode: TableMode) -> Vec<(Bytes, RowMode)> {
 
 impl Transaction {
     /// Returns whether other sessions know a table.
-    fn is_public(&self, table: Oid) -> bool {
+    pub(super) fn is_public(&self, table: Oid) -> bool {
         !self.this.base.is_temporary(table) && matches!(self.this.base.object(table), Some(Object::Table(_)))
     }
 
@@ -69,7 +69,7 @@ impl Transaction {
 
     /// Takes a lock in the name of its session. Returns whether that was new, or `None` if it is not to be waited for and
     /// another transaction is in the way.
-    async fn take_table(&mut self, table: Oid, mode: TableMode, if_locked: IfLocked) -> Result<Option<bool>> {
+    pub(super) async fn take_table(&mut self, table: Oid, mode: TableMode, if_locked: IfLocked) -> Result<Option<bool>> {
         let ((locker, number), mut is_new) = (self.locker(), false);
         self.tables_vouched = self.tables_vouched.min(self.database.latest_catalog().version());
         locker.note_table(number, table, mode, false);

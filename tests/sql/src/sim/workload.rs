@@ -11,7 +11,7 @@ use sql_spill::mutant::Mutant as Spill;
 use sql_txn::mutant::Mutant as Txn;
 
 use super::tickets::SERIES;
-use super::{Bug, catalog, staging, temporary};
+use super::{Bug, backfills, catalog, staging, temporary};
 
 /// The statements that come before all others.
 pub const SETUP: &[&str] = &[
@@ -383,6 +383,10 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Exec(Exec::StatementSeesItsOwnWrites) => Some(TRANSFERS),
         Bug::Txn(Txn::SlotIsWrittenBlindly) => Some(GROUPS),
         Bug::Txn(Txn::LoadReplacesRows | Txn::LoadMissesEarlierBatches) => Some(LOADS),
+        Bug::Txn(Txn::LoadMissesNeighbours | Txn::RejectedLoadGoesOn)
+        | Bug::Schema(
+            Schema::BackfillIgnoresSchemaChange | Schema::CatchUpEndsEarly | Schema::CatchUpKeepsOldEntries,
+        ) => Some(BUILDS),
         Bug::Txn(
             Txn::SequenceIsWrittenBlindly
             | Txn::OvertakenPrefetchIsUsed
@@ -400,7 +404,9 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
             | Txn::RepairHasNoMargin,
         ) => Some(TICKETS),
         Bug::Txn(Txn::ParentIsNotTested) => Some(INSERTS),
-        Bug::Schema(Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent) => Some(VIEWS),
+        Bug::Schema(
+            Schema::BuildDoesNotTestRows | Schema::BuildIgnoresProgress | Schema::GroupsAreBuiltFromPresent,
+        ) => Some(VIEWS),
         Bug::Schema(Schema::BuildIgnoresViolation) => Some(VALIDATIONS),
         Bug::Catalog(Catalog::MissIsNotNoted | Catalog::WalkIsNotNoted)
         | Bug::Session(Session::PlanAddsNoFootprint)
@@ -471,6 +477,7 @@ pub fn schedule(seed: u64) -> Option<fn()> {
     let all =
         [(UNRELATED, catalog::SCHEDULES), (TEMPORARY, temporary::SCHEDULES), (LARGE, staging::SCHEDULES)];
     let all = all.into_iter().chain([
+        (BUILDS, backfills::SCHEDULES),
         (PARENTS, super::locking::SCHEDULES),
         (SWAPS, super::databases::SCHEDULES),
         (GROUPS, super::peers::SCHEDULES),
