@@ -97,13 +97,17 @@ impl Catalog {
     /// Returns the same catalog without a footprint.
     #[must_use]
     pub fn untracked(&self) -> Self {
-        Self { footprint: None, ..self.clone() }
+        let mut catalog = self.clone();
+        catalog.footprint = None;
+        catalog
     }
 
     /// Returns the same catalog, which shares the footprint of another one from now on.
     #[must_use]
     pub fn with_footprint_of(&self, other: &Self) -> Self {
-        Self { footprint: other.footprint.clone(), ..self.clone() }
+        let mut catalog = self.clone();
+        catalog.footprint.clone_from(&other.footprint);
+        catalog
     }
 
     pub(crate) fn note(&self, term: Term) {

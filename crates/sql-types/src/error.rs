@@ -94,6 +94,13 @@ impl Error {
         self
     }
 
+    /// Replaces its SQLSTATE.
+    #[must_use]
+    pub fn with_state(mut self, state: SqlState) -> Self {
+        self.0.state = state;
+        self
+    }
+
     /// Adds a hint.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {

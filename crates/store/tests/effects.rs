@@ -17,6 +17,7 @@ use store::command::etcd::{self, EventId, Grant, Metadata, Previous, Revisions, 
 use store::command::intent::{Intent, KeySet, LockOwner, Mode, NewIntent, ResolvedIntents, Staged};
 use store::command::layout::{Drain, Layout, Places, Regions, Rule, Site};
 use store::command::request::WriteOutcome;
+use store::command::row_lock::{self, Locker, LoggedLocks, RowLock};
 use store::command::transaction::{Access, Commit, Keys, Lock, Priority};
 use store::types::codec::Malformed;
 use store::types::{ClusterVersion, Owner};
@@ -186,6 +187,18 @@ fn of_intents(value: Bytes, attempt: u32, at: Timestamp) -> [Body; 2] {
     ]
 }
 
+fn row_locks(key: Bytes, at: Timestamp) -> Body {
+    let lock = |grant, mode, ends_with| RowLock {
+        grant: row_lock::Grant(grant),
+        key: key.clone(),
+        locker: Locker { session: u64::MAX - 1, number: 1 << 32 },
+        mode,
+        ends_with,
+    };
+    let held = vec![lock(7, Mode::KeyShare, None), lock(1 << 60, Mode::Update, Some(at.max(Timestamp(1))))];
+    Body::RowLocks(LoggedLocks { held, ended: vec![row_lock::Grant(300)] })
+}
+
 fn owner() -> impl Strategy<Value = Option<Owner>> {
     any::<Option<[u8; 16]>>().prop_map(|owner| owner.map(Owner))
 }
@@ -224,6 +237,7 @@ prop_compose! {
 fn body() -> impl Strategy<Value = Body> {
     prop_oneof![
         Just(Body::Tick),
+        (bytes(9), timestamp()).prop_map(|(key, at)| row_locks(key, at)),
         (bytes(9), any::<u32>(), timestamp(), 0..2_usize)
             .prop_map(|(value, attempt, at, kind)| of_intents(value, attempt, at)[kind].clone()),
         (written(), record(), bytes(9), value(), timestamp(), 0..5usize).prop_map(
@@ -571,6 +585,7 @@ fn samples() -> Vec<(&'static str, Effects)> {
             ("etcd", Body::Etcd(etcd_sample(owner).into())),
         ])
         .chain(["stage", "resolve-intents"].into_iter().zip(of_intents("v".into(), 2, Timestamp(77))))
+        .chain([("row-locks", row_locks("k".into(), Timestamp(77)))])
         .map(|(name, body)| (name, effects_of(body)))
         .collect()
 }

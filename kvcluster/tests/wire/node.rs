@@ -328,22 +328,19 @@ impl Kv for Node {
     async fn resolve(&self, _: Request<ResolveRequest>) -> Result<Response<ResolveResponse>, Status> {
         unary()
     }
-    async fn lock_rows(
-        &self,
-        _: Request<proto::v1::LockRowsRequest>,
-    ) -> Result<Response<proto::v1::LockRowsResponse>, Status> {
+    async fn lock_rows(&self, _: Request<LockRowsRequest>) -> Result<Response<LockRowsResponse>, Status> {
         unary()
     }
     async fn renew_locks(
         &self,
-        _: Request<proto::v1::RenewLocksRequest>,
-    ) -> Result<Response<proto::v1::RenewLocksResponse>, Status> {
+        _: Request<RenewLocksRequest>,
+    ) -> Result<Response<RenewLocksResponse>, Status> {
         unary()
     }
     async fn unlock_rows(
         &self,
-        _: Request<proto::v1::UnlockRowsRequest>,
-    ) -> Result<Response<proto::v1::UnlockRowsResponse>, Status> {
+        _: Request<UnlockRowsRequest>,
+    ) -> Result<Response<UnlockRowsResponse>, Status> {
         unary()
     }
     async fn settle(&self, _: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {

@@ -61,7 +61,8 @@ async fn replace_entries(shadow: &Shadow, rows: [Option<&[Value]>; 2], cx: &mut 
             .await?
             .pop()
             .and_then(|(value, _)| value);
-        is_own &= holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| shadow.is_same_row(own, &holder)));
+        is_own &=
+            holder.is_none_or(|holder| old.first().is_some_and(|(_, own)| shadow.is_same_row(own, &holder)));
     }
     old.into_iter().try_for_each(|(key, _)| cx.transaction.delete(key))?;
     new.into_iter().try_for_each(|(key, value)| cx.transaction.put(key, value)).map(|()| is_own)

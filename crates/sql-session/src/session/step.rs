@@ -261,7 +261,7 @@ impl Session {
         let values = &self.state.settings.current;
         let mut adapted = Some(error).filter(|_| !values.rules.has_weak_neighbours)?.clone();
         if adapted.state == SqlState::DEADLOCK_DETECTED {
-            adapted.state = SqlState::SERIALIZATION_FAILURE;
+            adapted = adapted.with_state(SqlState::SERIALIZATION_FAILURE);
         } else if adapted.state.is_conflict() && values.is_level_raised {
             adapted = adapted.with_hint(
                 "Run the transaction again. This database runs every transaction as SERIALIZABLE. For PostgreSQL's levels, \

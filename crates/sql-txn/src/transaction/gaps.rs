@@ -31,7 +31,8 @@ impl Transaction {
             if run.len() >= MANY_KEYS.min(limits.operations) {
                 let span =
                     Span { start: run[0].clone(), end: after(&run[run.len() - 1]) }.fit(limits.key_bytes);
-                let Page { rows, rest } = Box::pin(self.scan_stored(span, false, STORED_KEYS, Mark::LATEST)).await?;
+                let Page { rows, rest } =
+                    Box::pin(self.scan_stored(span, false, STORED_KEYS, Mark::LATEST)).await?;
                 let covered;
                 (covered, run) = run
                     .split_at(run.partition_point(|key| rest.as_ref().is_none_or(|rest| *key < rest.start)));

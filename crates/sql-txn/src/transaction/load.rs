@@ -9,8 +9,8 @@ use sql_catalog::{IfLocked, Object, Table, TableMode, keys};
 use sql_types::{Error, Result};
 
 use super::{Bulk, Mark, NewSequences, Transaction, View};
-use crate::{Page, Span};
 use crate::mutant::{Mutant, planted};
+use crate::{Page, Span};
 
 /// A load that is under way.
 pub(super) struct Loading {
@@ -59,7 +59,8 @@ impl Transaction {
             return Ok(true);
         }
         let before = self.mark();
-        let is_locked = self.take_table(table.id, TableMode::ShareRowExclusive, IfLocked::Fail).await?.is_some();
+        let is_locked =
+            self.take_table(table.id, TableMode::ShareRowExclusive, IfLocked::Fail).await?.is_some();
         let mut rest = is_locked.then(|| Span::prefix(keys::index_prefix(table, &table.primary)));
         while let Some(span) = rest.take() {
             match self.database.store().scan_keys(span, 1).await? {

@@ -432,7 +432,13 @@ impl Transaction {
         Ok(())
     }
 
-    pub(super) async fn scan_stored(&mut self, span: Span, reverse: bool, limit: usize, from: Mark) -> Result<Page> {
+    pub(super) async fn scan_stored(
+        &mut self,
+        span: Span,
+        reverse: bool,
+        limit: usize,
+        from: Mark,
+    ) -> Result<Page> {
         self.prepare_read(&span.start)?;
         let at = self.timestamp(from);
         let scan = self.database.store().scan(span, reverse, limit, at);

@@ -69,7 +69,12 @@ impl Transaction {
 
     /// Takes a lock in the name of its session. Returns whether that was new, or `None` if it is not to be waited for and
     /// another transaction is in the way.
-    pub(super) async fn take_table(&mut self, table: Oid, mode: TableMode, if_locked: IfLocked) -> Result<Option<bool>> {
+    pub(super) async fn take_table(
+        &mut self,
+        table: Oid,
+        mode: TableMode,
+        if_locked: IfLocked,
+    ) -> Result<Option<bool>> {
         let ((locker, number), mut is_new) = (self.locker(), false);
         self.tables_vouched = self.tables_vouched.min(self.database.latest_catalog().version());
         locker.note_table(number, table, mode, false);

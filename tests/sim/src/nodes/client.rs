@@ -173,6 +173,9 @@ impl Client {
             | Response::KeptAlive(_)
             | Response::Staged { .. }
             | Response::Resolved { .. }
+            | Response::Locked(_)
+            | Response::Renewed(_)
+            | Response::Unlocked { .. }
             | Response::Etcd(_) => {}
             Response::Write(WriteOutcome::ConditionFailed { timestamp, version, value, .. }) => {
                 (self.seen, self.version) = (*timestamp, *version);

@@ -62,12 +62,15 @@ pub fn timestamp(response: &Response) -> Option<Timestamp> {
         | Response::Claimed { timestamp, .. }
         | Response::Staged { timestamp, .. }
         | Response::Session(timestamp) => Some(*timestamp),
+        Response::Locked(locked) => Some(locked.timestamp),
         Response::Hold { id } => Some(Timestamp(*id)),
         // The answer to the write itself has the timestamp.
         Response::Settled(_) => None,
         Response::Changes(_)
         | Response::KeptAlive(_)
         | Response::Resolved { .. }
+        | Response::Renewed(_)
+        | Response::Unlocked { .. }
         | Response::TxnStep(_)
         | Response::Etcd(_)
         | Response::Done => None,
