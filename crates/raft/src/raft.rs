@@ -192,7 +192,9 @@ impl Raft {
         if counts { self.configuration() } else { &self.log.configuration_as_of(self.commit).1 }
     }
 
-    pub(crate) fn is_voter(&self) -> bool {
+    /// Returns whether this replica votes in the configuration in force.
+    #[must_use]
+    pub fn is_voter(&self) -> bool {
         self.configuration().is_voter(self.me.peer.node)
     }
 

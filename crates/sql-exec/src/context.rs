@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     pub members: BTreeMap<SubqueryId, Members>,
     /// The number of rows for the command tag.
     pub changed: u64,
+    /// How many more rows the client has asked for, if it has said so. No more than these are locked.
+    pub fetched: Option<usize>,
     /// If present, the input of a write runs once for each of these rows, which are its parameters.
     source: Option<Box<dyn RowSource>>,
     /// The snapshot with which it has begun to read. A transaction that waits for a lock may move on to a later one.
@@ -69,6 +71,10 @@ impl Frame {
 
     pub fn set_source(&mut self, source: Box<dyn RowSource>) {
         self.shared.source = Some(source);
+    }
+
+    pub fn set_fetched(&mut self, rows: Option<usize>) {
+        self.shared.fetched = rows;
     }
 
     pub fn changed(&self) -> u64 {

@@ -53,6 +53,11 @@ impl Execution {
         self.frame.set_source(rows);
     }
 
+    /// Notes that the client takes at most so many more rows for now.
+    pub fn expect_rows(&mut self, rows: u64) {
+        self.frame.set_fetched(rows.try_into().ok().filter(|_| !self.plan.modifies));
+    }
+
     /// Returns the next row, with a value for each of [`Plan::outputs`]. The first call makes all the writes.
     ///
     /// Long work yields to other tasks now and then. To cancel it, drop the future. After that or after an error, the

@@ -68,7 +68,6 @@ SET ROLE NONE;
 SET ROLE postgres;
 RESET ROLE;
 BEGIN;
--- unsupported
 LOCK TABLE flyway_schema_history IN ACCESS EXCLUSIVE MODE;
 ROLLBACK;
 

@@ -60,6 +60,4 @@ SELECT to_tsvector('a');
 -- unsupported
 SELECT int4pl(1, 2);
 -- unsupported
-SELECT pg_advisory_lock(1);
--- unsupported
 SELECT 'a' @@ 'a';

@@ -166,8 +166,6 @@ ROLLBACK;
 -- unsupported
 PREPARE TRANSACTION 'x';
 -- unsupported
-LOCK TABLE t;
--- unsupported
 DO $$ BEGIN END $$;
 -- unsupported
 EXPLAIN ANALYZE SELECT 1;

@@ -75,7 +75,7 @@ SELECT 'a' ~<~ 'b', 'a' ^@ 'a';
 SELECT 'a' COLLATE "en_US";
 SELECT 'a' COLLATE ucs_basic;
 -- unsupported
-SELECT * FROM pg_catalog.pg_locks LIMIT 0;
+SELECT * FROM pg_catalog.pg_stat_io LIMIT 0;
 -- unsupported
 SELECT * FROM generate_series(1, 2) AS g (a int);
 -- unsupported

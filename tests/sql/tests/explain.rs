@@ -71,7 +71,7 @@ async fn indexes_save_sorts() {
             "SELECT * FROM payments WHERE (merchant, at) > (1, '2000-01-01')",
             "Filter (merchant > 1) OR (at > '2000-01-01 00:00:00')|  Scan /payments@merchant_idx/[1..)/(('2000-01-01 00:00:00'..) at 1)",
         ),
-        ("SELECT * FROM merchants ORDER BY id LIMIT 1 FOR UPDATE", "Claim|  Limit 1|    Scan /merchants/*"),
+        ("SELECT * FROM merchants ORDER BY id LIMIT 1 FOR UPDATE", "Limit 1|  Lock Rows|    Scan /merchants/*"),
     ])
     .await;
 }

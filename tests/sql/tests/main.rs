@@ -24,5 +24,6 @@ mod protocol;
 mod reads;
 mod recovery;
 mod rules;
+mod schedules;
 mod sequences;
 mod simulation;

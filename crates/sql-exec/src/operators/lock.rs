@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use sql_catalog::{IfLocked, keys};
-use sql_ir::{Lock, LockedTable, Operator, Recheck};
+use sql_catalog::{IfLocked, RowMode, keys};
+use sql_ir::{Lock, LockedTable, Operator, Recheck, Var};
 use sql_txn::{Found, RowLock, conflict};
 use sql_types::{Reservation, Result, Value, bail};
 
@@ -72,8 +72,9 @@ impl<'p> Locking<'p> {
         };
         if run.candidates.is_empty() {
             run.last_read.take().into_iter().for_each(|row| cx.restore(&lock.columns, row));
+            let count = run.most(cx).saturating_add(spare).min(BATCH_ROWS);
             let memory = run.memory.insert(cx.budget.reserve());
-            while run.candidates.len() < run.remaining.saturating_add(spare).clamp(1, BATCH_ROWS)
+            while run.candidates.len() < count
                 && memory.bytes() < BatchSize::MAX_BYTES
                 && !run.has_input_ended
             {
@@ -91,6 +92,11 @@ impl<'p> Locking<'p> {
 }
 
 impl Run {
+    /// Returns how many rows to lock at most. A savepoint could release the locks of rows that are only fetched later.
+    fn most(&self, cx: &Context<'_>) -> usize {
+        self.remaining.min(cx.shared.fetched.unwrap_or(usize::MAX)).max(1)
+    }
+
     async fn lock_first_candidates(&mut self, lock: &Lock, cx: &mut Context<'_>) -> Result<()> {
         let since = cx.first_snapshot();
         // The parts of a joined row are locked together, so a row that is skipped leaves few locks behind.
@@ -106,8 +112,19 @@ impl Run {
                 results[0].push(Found::Same);
                 continue;
             }
-            let found =
-                cx.transaction.lock_rows(&keys, row_lock(table, self.remaining.max(1), since)).await?;
+            let wish = row_lock(table, self.most(cx), since);
+            let mut found = cx.transaction.lock_rows(&keys, wish).await?;
+            if table.locking.mode == RowMode::KeyShare {
+                for (found, row) in found.iter_mut().zip(&self.candidates) {
+                    match found {
+                        Found::Changed(new) if has_other_key(table, new, &lock.columns, row, cx)? => {
+                            cx.transaction.check_change(&keys[0], wish).await?;
+                        }
+                        Found::Changed(_) => *found = Found::Same,
+                        _ => {}
+                    }
+                }
+            }
             found.iter().try_for_each(|found| check_busy(found, table))?;
             let is_dropped = found.iter().all(|found| matches!(found, Found::Gone | Found::Busy));
             results.resize_with(found.len(), Vec::new);
@@ -152,6 +169,23 @@ fn row_lock(table: &LockedTable, most: usize, since: u64) -> RowLock<'_> {
         since,
         columns: Some(&table.columns),
     }
+}
+
+/// Returns whether a new version of a row differs from the old one in a unique column that the query uses.
+fn has_other_key(
+    locked: &LockedTable,
+    new: &Bytes,
+    vars: &[Var],
+    old: &Row,
+    cx: &Context<'_>,
+) -> Result<bool> {
+    let (LockedTable { table, columns, .. }, mut differs) = (locked, false);
+    let unique = table.indexes.iter().filter(|index| index.is_unique()).flat_map(|index| &index.columns);
+    keys::decode_row(table, new, columns, cx.environment.context().names, |at, value| {
+        differs |= unique.clone().any(|part| part.column == columns[at])
+            && vars.iter().zip(old).any(|(var, old)| *var == locked.vars[at] && !old.is_identical(&value));
+    })?;
+    Ok(differs)
 }
 
 fn check_busy(found: &Found, table: &LockedTable) -> Result<()> {

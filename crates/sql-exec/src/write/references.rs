@@ -112,6 +112,10 @@ impl Reference {
         if !transaction.locks_rows() || planted(Mutant::ChildrenAreNotLocked) {
             return self.find_children(wanted, limit, transaction, environment, children).await;
         }
+        // Finding no child only counts if the storage that was searched is still in use.
+        for index in [self.spans_of_children(&[]).0, &self.child.primary] {
+            transaction.rely_on(self.child.id, index.storage).await?;
+        }
         loop {
             // Each lock lets reads see a later moment, and a row could then move past the scan. So all are found first.
             let mut found = Queue::new(transaction.workspace().clone());

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sql_catalog::{Index, Table, keys};
 use sql_ir::OnConflict;
-use sql_txn::{Isolation, Takes};
+use sql_txn::{Isolation, Mark, Takes};
 use sql_types::{Error, Result, Value, error};
 
 use super::changer::{Change, Changer, Row};
@@ -22,10 +22,10 @@ pub(super) async fn read_ahead(
     let rows = batch.iter().filter_map(|change| change.new.as_ref());
     let keys = Vec::from_iter(rows.flat_map(|row| row.unique_keys(&table)));
     changer.forget();
-    let is_row = |index: &Index| index.id == table.primary.id && on_conflict.indexes.contains(&index.id);
     if cx.transaction.locks_rows() {
-        let rows = keys.iter().filter(|(index, _)| is_row(index)).map(|(_, key)| Bytes::clone(key));
-        changer.read_values(rows.collect(), takes_rows(), cx).await?;
+        let arbiters =
+            Vec::from_iter(keys.iter().copied().filter(|(index, _)| on_conflict.indexes.contains(&index.id)));
+        Box::pin(lock_in_order(changer, &arbiters, cx)).await?;
     }
     changer.read_values(keys.iter().map(|(_, key)| Bytes::clone(key)).collect(), Takes::Absent, cx).await?;
     let mut row_keys = Vec::new();
@@ -37,6 +37,28 @@ pub(super) async fn read_ahead(
         }
     }
     changer.read_values(row_keys, takes_rows(), cx).await
+}
+
+/// Locks, for each of some unique keys in turn, the row that has it, or else the key itself. Clients sort their rows to avoid
+/// deadlocks, and so the locks have to follow that order.
+async fn lock_in_order(
+    changer: &mut Changer,
+    arbiters: &[(&Index, &Bytes)],
+    cx: &mut Context<'_>,
+) -> Result<()> {
+    let table = changer.table.clone();
+    let is_entry = |index: &Index| index.id != table.primary.id;
+    if matches!(arbiters, [(index, _)] if is_entry(index)) {
+        return Ok(());
+    }
+    let entries = arbiters.iter().filter(|(index, _)| is_entry(index)).map(|(_, key)| Bytes::clone(key));
+    let (mut values, mut keys) =
+        (cx.transaction.get_many(entries.collect(), Mark::LATEST).await?.into_iter(), Vec::new());
+    for &(index, key) in arbiters {
+        let value = is_entry(index).then(|| values.next()).flatten().flatten();
+        keys.push(value.map_or_else(|| Ok(key.clone()), |value| row_key(&table, index, key, &value, cx))?);
+    }
+    changer.read_values(keys, takes_rows(), cx).await
 }
 
 fn takes_rows() -> Takes {

@@ -176,7 +176,10 @@ impl Session {
             let (mut runtime, output) = self.runtime(&scope)?;
             let stored_row;
             let row = match &mut source {
-                Source::Running(execution) => execution.next(&mut runtime).await?,
+                Source::Running(execution) => {
+                    execution.expect_rows(limit - rows);
+                    execution.next(&mut runtime).await?
+                }
                 Source::Stored(stored, next) => {
                     stored_row = stored.rows.read(next)?;
                     stored_row.as_deref()

@@ -229,12 +229,15 @@ impl Session {
             error = interruptible(&*client, self.confirm()).await.err().unwrap_or(error);
         }
         if error.state.is_conflict() && self.output.replay() != Replay::Diverged {
+            // A restart that fails may already have undone earlier statements.
+            let survives = !self.may_start_over()
+                && self.transaction.as_ref().is_some_and(Transaction::survives_conflict);
             match interruptible(&*client, self.start_over(&step)).await {
                 Ok(()) => return Ok(()),
                 Err(failure) if failure.state.is_conflict() => {}
                 Err(failure) => error = failure,
             }
-            if !self.transaction.as_ref().is_some_and(Transaction::survives_conflict) {
+            if !survives {
                 self.doom();
             }
         }

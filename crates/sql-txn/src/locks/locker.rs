@@ -315,13 +315,11 @@ impl Locker {
         tested.map(|(key, own, grant)| Condition::Held(key.clone(), held(own, grant))).collect()
     }
 
-    /// Returns how many conditions a commit may need for its locks, and the bytes of their keys. That includes a [`Turn`].
+    /// Returns how many conditions a commit may need for its locks, and the bytes of their keys.
     pub(crate) fn volume(&self) -> (usize, usize) {
         let state = self.state();
         let tested = state.granted().filter(|(_, own, _)| own.kind != Kind::Table);
-        tested.fold((1, self.0.database.limits().key_bytes), |(count, bytes), (key, ..)| {
-            (count + 1, bytes + key.len())
-        })
+        tested.fold((0, 0), |(count, bytes), (key, ..)| (count + 1, bytes + key.len()))
     }
 
     /// Forgets the row locks that a commit has ended.

@@ -38,7 +38,10 @@ impl Transaction {
         self.check_may_commit()?;
         self.leave();
         // From here on, it changes its writes in ways that no checkpoint could undo.
-        self.this.is_conflict_final = self.checkpoint.is_some();
+        if self.checkpoint.is_some() {
+            self.take_checkpoint();
+            self.this.is_conflict_final = true;
+        }
         if self.changes_schema() {
             self.take_changed_tables(None, TableMode::ShareRowExclusive).await?;
         }
@@ -108,13 +111,17 @@ impl Transaction {
     async fn commit_rebasing(&mut self, decision: Option<&Decision>) -> Result<()> {
         loop {
             match self.commit_at_once(decision).await {
+                Ok(None) => return Ok(()),
+                // Nothing may have changed afterwards, if the other transaction aborts or has only read.
+                Ok(Some(obstacle)) => self.await_obstacle(obstacle).await?,
                 Err(error) if error.state.is_conflict() => self.rebase().await?,
-                result => return result,
+                Err(error) => return Err(error),
             }
         }
     }
 
-    async fn commit_at_once(&mut self, decision: Option<&Decision>) -> Result<()> {
+    /// Returns the lock that is in the way, unless it has committed.
+    async fn commit_at_once(&mut self, decision: Option<&Decision>) -> Result<Option<Obstacle>> {
         self.vouch_for_tables().await?;
         let (database, version) = (self.database.clone(), self.this.base.version());
         let write = match decision {
@@ -131,7 +138,10 @@ impl Transaction {
         };
         let guard = self.guard();
         let tests_version = matches!(guard, Condition::Is(..));
-        let timestamp = self.send(write, guard, next).await?;
+        let timestamp = match self.send(write, guard, next).await? {
+            Ok(timestamp) => timestamp,
+            Err(obstacle) => return Ok(Some(obstacle)),
+        };
         match next.and_then(|next| self.committed_catalog(next)) {
             Some(catalog) => {
                 if planted(Mutant::BarrierIsRaisedLate) {
@@ -150,17 +160,23 @@ impl Transaction {
                 || writes.has_changed(key, None) == Ok(true))
         });
         self.release_claims();
-        Ok(())
+        Ok(None)
     }
 
     /// Sends the write, with a `guard` against other schemas, and the `next` version if it changes the schema.
-    async fn send(&mut self, mut write: Write, guard: Condition, next: Option<u64>) -> Result<u64> {
+    async fn send(
+        &mut self,
+        mut write: Write,
+        guard: Condition,
+        next: Option<u64>,
+    ) -> Result<Result<u64, Obstacle>> {
         let is_ignored = match guard {
             Condition::BarrierAtMost(_) => planted(Mutant::CommitIgnoresBarrier),
             _ => planted(Mutant::CommitIgnoresVersion),
         };
         let differences = self.take_differences(&mut write.changes);
         write.conditions.splice(..0, (!is_ignored).then_some(guard));
+        write.conditions.extend(self.lock_conditions());
         write
             .changes
             .extend(next.into_iter().flat_map(|next| version_changes(self.this.base.version(), next)));
@@ -169,18 +185,13 @@ impl Transaction {
         loop {
             let (additions, mut write) = (self.additions(&differences, tries > 0).await?, write.clone());
             write.conditions.extend(additions.iter().filter_map(|addition| addition.condition()));
-            write.conditions.extend(self.lock_conditions());
             write.changes.extend(additions.iter().map(|addition| addition.change.clone()));
             tries += 1;
             match self.database.store().offer(write).await {
-                Ok(Ok(timestamp)) => return Ok(timestamp),
+                Ok(Ok(timestamp)) => return Ok(Ok(timestamp)),
                 // The lock may be on one of the slots.
                 Ok(Err(Obstacle::Owner(_))) if tries < SLOT_TRIES && !additions.is_empty() => {}
-                // Nothing may have changed afterwards, if the other transaction aborts or has only read.
-                Ok(Err(obstacle)) if self.staging.is_none() => {
-                    drop(additions);
-                    self.await_obstacle(obstacle).await?;
-                }
+                Ok(Err(obstacle)) if self.staging.is_none() => return Ok(Err(obstacle)),
                 Ok(Err(_)) => return Err(conflict()),
                 Err(error)
                     if error.state.is_conflict()
@@ -211,9 +222,8 @@ impl Transaction {
         let Attempt { snapshot, reads, writes, expected, earlier, .. } = &mut self.this;
         // One condition is for the guard, and one for the reads or else for asking the clock.
         let (keys, bytes) = expected.volume();
-        let earlier_bytes: usize =
-            earlier.reads.iter().map(|(span, _)| span.start.len() + span.end.len()).sum();
-        let (keys, bytes) = (keys + locks + earlier.reads.len(), bytes + lock_bytes + earlier_bytes);
+        let earlier_bytes: usize = earlier.reads().map(|(span, _)| span.start.len() + span.end.len()).sum();
+        let (keys, bytes) = (keys + locks + earlier.reads().len(), bytes + lock_bytes + earlier_bytes);
         let room =
             limits.operations.checked_sub(2 + slots + keys).zip(writes.spare_bytes().checked_sub(bytes));
         let Some((spare, spare_bytes)) = room else {
@@ -228,8 +238,7 @@ impl Transaction {
         let mut conditions = Vec::from_iter(expected.all_in(everything)?.into_iter().filter_map(condition));
         let spans = reads.fitted(spare + 1, spare_bytes, self.workspace.budget.reserve());
         conditions.extend(spans.into_iter().map(|span| Condition::Unchanged(span, since)));
-        conditions
-            .extend(earlier.reads.iter().map(|(span, since)| Condition::Unchanged(span.clone(), *since)));
+        conditions.extend(earlier.reads().map(|(span, since)| Condition::Unchanged(span.clone(), since)));
         Ok(Write { conditions, changes, ..Write::default() })
     }
 

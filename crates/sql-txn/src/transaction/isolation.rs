@@ -4,21 +4,17 @@
 //! they change instead, and the commit only tests what schema changes have read. Such a transaction has a *checkpoint*
 //! after each statement, and starts over from there.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use sql_catalog::{Catalog, RowMode, keys};
-use sql_types::{Oid, Result};
+use sql_catalog::{RowMode, keys};
+use sql_types::Result;
 
 use super::{Mark, NewSequences, Transaction};
 use crate::locks::Kind;
-use crate::mutant::{Mutant, planted};
 use crate::{Check, Snapshot, Span, Timeouts, conflict};
 
-/// How many spans are kept of what one schema change has read.
-const SPANS_PER_STATEMENT: usize = 16;
 /// How many spans are validated at once.
 const AT_ONCE: usize = 16;
 
@@ -57,28 +53,9 @@ impl Statement {
     }
 }
 
-/// What a transaction below SERIALIZABLE keeps of its earlier statements.
-#[derive(Default)]
-pub(super) struct Earlier {
-    /// What schema changes have read, each with its snapshot.
-    pub reads: Vec<(Span, u64)>,
-    /// Keeps the first of those snapshots from getting too old.
-    held: Option<Snapshot>,
-    /// The catalog that they have looked things up in, with their footprint.
-    pub catalog: Option<Catalog>,
-    /// The tables that it has written, which must stay as they are.
-    pub written: BTreeSet<Oid>,
-    /// The storages in which it has locked keys, with their tables. Those must stay in use.
-    pub locked: BTreeSet<(Oid, Oid)>,
-}
-
 /// The point from which a transaction below SERIALIZABLE starts over.
 pub(super) struct Checkpoint {
     pub mark: Mark,
-    /// The number of its [`Earlier::reads`].
-    reads: usize,
-    written: BTreeSet<Oid>,
-    locked: BTreeSet<(Oid, Oid)>,
     new_sequences: NewSequences,
     /// Whether its one snapshot had been chosen by then.
     pub has_snapshot: bool,
@@ -108,7 +85,7 @@ impl Transaction {
     /// Returns whether it can go on after a conflict, once the statement that has met that is rolled back.
     #[must_use]
     pub fn survives_conflict(&self) -> bool {
-        self.checkpoint.is_some() && !self.has_lost_lock()
+        (self.checkpoint.is_some() || self.is_weak() && self.this.is_conflict_final) && !self.has_lost_lock()
     }
 
     /// Returns the timestamp of the snapshot, if one has been chosen.
@@ -134,22 +111,8 @@ impl Transaction {
     }
 
     fn switch_statement(&mut self, statement: Statement) {
-        let (this, most) = (&mut self.this, self.database.limits().operations / 4);
-        if let Some(snapshot) = this.snapshot.filter(|_| this.reads.spans().len() > 0) {
-            this.earlier.held.get_or_insert_with(|| self.database.snapshot(snapshot));
-            this.reads.coarsen(SPANS_PER_STATEMENT);
-            this.earlier.reads.extend(this.reads.spans().map(|span| (span, snapshot)));
-            this.reads.clear();
-        }
-        // They have to fit into a commit. Testing them from an earlier snapshot can only cause needless conflicts.
-        if this.earlier.reads.len() > most.max(1) {
-            let since = this.earlier.reads.iter().map(|(_, since)| *since).min().unwrap_or_default();
-            this.earlier.reads.drain(..).for_each(|(span, _)| this.reads.add(span));
-            this.reads.coarsen(most / 2);
-            this.earlier.reads.extend(this.reads.spans().map(|span| (span, since)));
-            this.reads.clear();
-            self.checkpoint.iter_mut().for_each(|checkpoint| checkpoint.reads = usize::MAX);
-        }
+        self.retire_reads();
+        let this = &mut self.this;
         this.snapshot = statement.0.as_ref().and_then(|cell| cell.get()).map(Snapshot::timestamp);
         (this.statement, this.held) = (statement, None);
     }
@@ -176,9 +139,11 @@ impl Transaction {
         self.this.is_query = false;
     }
 
-    /// Notes that a write has succeeded. If it has read nothing, its table lock vouches for its catalog.
+    /// Notes that a write has succeeded. Even if it has read nothing, its table lock vouches for its tables, and an earlier
+    /// statement has confirmed the privileges.
     pub fn end_write(&mut self) {
         self.this.needs_no_snapshot = self.rules.isolation == Isolation::ReadCommitted
+            && self.checkpoint.is_some()
             && self.database.latest_catalog().version() == self.this.base.version();
     }
 
@@ -207,10 +172,14 @@ impl Transaction {
         self.forget_footprint();
         self.drawn.settle();
         let has_snapshot = self.this.snapshot.is_some() && !self.this.is_snapshot_provisional;
-        let (mark, Earlier { reads, written, locked, .. }) = (self.mark(), &self.this.earlier);
-        let (reads, written, locked) = (reads.len(), written.clone(), locked.clone());
-        let new_sequences = self.this.new_sequences.clone();
-        self.checkpoint = Some(Checkpoint { mark, reads, written, locked, new_sequences, has_snapshot });
+        self.retire_reads();
+        self.checkpoint = Some(Checkpoint {
+            mark: self.mark(),
+            new_sequences: self.this.new_sequences.clone(),
+            has_snapshot,
+        });
+        // What is read from now on belongs to a later mark.
+        self.retire_reads();
     }
 
     fn forget_footprint(&mut self) {
@@ -223,49 +192,19 @@ impl Transaction {
 
     /// Undoes what has happened since the checkpoint, except for taking locks, and moves to the present catalog.
     pub(super) async fn return_to_checkpoint(&mut self) -> Result<()> {
-        let Some(Checkpoint { mark, reads, written, locked, new_sequences, .. }) = &self.checkpoint else {
-            return Ok(());
-        };
+        let Some(Checkpoint { mark, new_sequences, .. }) = &self.checkpoint else { return Ok(()) };
         let mark = *mark;
         self.this.new_sequences.clone_from(new_sequences);
-        self.this.earlier.reads.truncate(*reads);
-        self.this.earlier.written.clone_from(written);
-        self.this.earlier.locked.clone_from(locked);
         self.this.reads.clear();
         self.this.temporary.iter_mut().for_each(super::Temporary::forget_record);
         self.roll_back_to(mark);
+        self.forget_after(mark);
         self.drawn.rewind();
         self.switch_statement(Statement::default());
         self.forget_footprint();
         self.this.ahead = None;
         let present = self.database.catalogs().present().await?;
         self.move_to(&present).inspect_err(|_| self.this.is_conflict_final = true)
-    }
-
-    /// Returns whether another catalog leaves its earlier statements valid.
-    pub(super) fn earlier_fit(&self, other: &Catalog) -> bool {
-        let (base, Earlier { catalog, written, locked, .. }) = (&self.this.base, &self.this.earlier);
-        if written.is_empty() && locked.is_empty() && catalog.is_none() {
-            return true;
-        }
-        let has = |catalog: &Catalog, (table, storage): &(Oid, Oid)| {
-            catalog.table(*table).is_ok_and(|table| table.storages().any(|own| own == *storage))
-        };
-        // A lookup here would make the footprint stricter.
-        let base = base.untracked();
-        let other = &base.moved_to(other, []);
-        let keys_to = |catalog: &Catalog, id: Oid| {
-            let children = catalog.table(id).into_iter().flat_map(|parent| &parent.referenced_by);
-            let keys =
-                children.filter_map(|child| catalog.table(*child).ok()).flat_map(|child| &child.foreign_keys);
-            let keys = keys.filter(|key| key.parent == id).map(|key| key.id);
-            Vec::from_iter(keys.chain(catalog.pending_keys_to(id).map(|(_, build)| build.id())))
-        };
-        let is_same =
-            |id: &Oid| base.object(*id) == other.object(*id) && keys_to(&base, *id) == keys_to(other, *id);
-        (written.iter().all(is_same) || planted(Mutant::WrittenTableMayChange))
-            && locked.iter().all(|storage| has(other, storage) || !has(&base, storage))
-            && catalog.as_ref().is_none_or(|catalog| catalog.agrees_with(other))
     }
 
     /// Moves the snapshot to a later timestamp, or fails with a conflict if something that it has read has changed. At

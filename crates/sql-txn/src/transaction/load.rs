@@ -40,7 +40,11 @@ impl Transaction {
     /// Begins a load, and returns false if the table is not fit for one. Afterwards, the transaction must start over or
     /// roll back.
     pub async fn begin_load(&mut self, table: &Table) -> Result<bool> {
-        if !self.can_load(table, true).await? || !self.keep_writers_out(table).await? {
+        // Its writes have no owner, so a span that the transaction has locked would stop them.
+        if self.staging.is_some()
+            || !self.can_load(table, true).await?
+            || !self.keep_writers_out(table).await?
+        {
             return Ok(false);
         }
         let bulk = self.begin_bulk(table.id, table.storage_count()).await?;

@@ -6,6 +6,7 @@ mod bulk;
 mod claims;
 mod commit;
 mod deferred;
+mod earlier;
 mod expected;
 mod gaps;
 mod groups;
@@ -46,8 +47,9 @@ pub use bulk::Bulk;
 use claims::Claims;
 use deferred::Deferrals;
 pub use deferred::Deferred;
+use earlier::Earlier;
 use expected::Expected;
-use isolation::{Checkpoint, Earlier};
+use isolation::Checkpoint;
 pub use isolation::{Isolation, Rules, Statement};
 pub use load::Load;
 use load::Loading;
@@ -63,7 +65,7 @@ use temporary::Temporary;
 use writes::Writes;
 
 /// A point in a transaction. A read from it sees the writes that the transaction made before, and no later ones.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct Mark(u64);
 
 impl Mark {
@@ -95,8 +97,9 @@ pub struct Transaction {
     locker: Option<Locker>,
     /// The numbers of the locks of all its tries.
     numbers: Option<Range<u64>>,
-    /// The lock that has last stopped its commit.
-    turn: Option<Turn>,
+    /// The locks that have stopped its commit, and how often that has happened.
+    turns: Vec<Turn>,
+    stops: u32,
     /// The version of the catalog up to which its table locks are known to have been held.
     tables_vouched: u64,
     has_lost_staged_locks: bool,
@@ -244,7 +247,8 @@ impl Transaction {
             checkpoint: None,
             locker: None,
             numbers: None,
-            turn: None,
+            turns: Vec::new(),
+            stops: 0,
             tables_vouched: u64::MAX,
             has_lost_staged_locks: false,
             this,
@@ -300,8 +304,8 @@ impl Transaction {
     fn set(&mut self, key: Bytes, change: Option<Bytes>) -> Result<()> {
         self.check_may_write()?;
         self.note_use(&key);
-        if self.is_weak() {
-            self.this.earlier.written.extend(keys::table_of(&key));
+        if let Some(table) = keys::table_of(&key).filter(|_| self.is_weak()) {
+            self.this.earlier.written.entry(table).or_insert(self.this.now);
         }
         change.iter().try_for_each(|value| self.admit_value(&key, value))?;
         self.this.writes.set(key, change, self.this.now)?;

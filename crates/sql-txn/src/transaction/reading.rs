@@ -330,7 +330,11 @@ impl Transaction {
         if !self.this.needs_no_snapshot {
             let snapshot = self.snapshot().await?;
             // Whoever has waited for a lock expects to see what its holder has committed.
-            if snapshot < self.this.locked_at && !self.is_weak() && !planted(Mutant::WaiterKeepsSnapshot) {
+            if snapshot < self.this.locked_at
+                && !self.is_weak()
+                && self.present_catalog.is_none()
+                && !planted(Mutant::WaiterKeepsSnapshot)
+            {
                 Box::pin(self.refresh(self.this.locked_at)).await?;
             }
         }

@@ -1,10 +1,9 @@
 //! The row locks of a transaction. The first few thousand are in the memory of the store, and further ones are staged.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use bytes::Bytes;
-use sql_catalog::{ColumnId, IfLocked, RowMode, TableMode, keys};
+use sql_catalog::{ColumnId, IfLocked, RowMode, keys};
 use sql_types::{Error, Oid, Result};
 
 use super::large_rows::is_stub;
@@ -15,6 +14,8 @@ use crate::{Condition, LockedRow, Locker, Obstacle, Takes, conflict};
 
 /// The most keys in one call.
 const PAGE_KEYS: usize = 256;
+/// How often a commit gives up the lock that it has queued for when it meets another one.
+const BRIEF_TURNS: u32 = 4;
 
 /// How a statement locks rows that it has found.
 #[derive(Clone, Copy)]
@@ -66,22 +67,24 @@ impl Transaction {
 
     /// Returns whether a number belongs to one of its locks.
     fn is_own(&self) -> impl Fn(u64) -> bool + use<> {
-        let (numbers, turn): (Option<Range<u64>>, _) =
-            (self.numbers.clone(), self.turn.as_ref().map(|turn| turn.number));
-        move |number| {
-            turn == Some(number) || numbers.as_ref().is_some_and(|numbers| numbers.contains(&number))
-        }
+        let (numbers, turns) = (
+            self.numbers.clone().unwrap_or_default(),
+            Vec::from_iter(self.turns.iter().map(|turn| turn.number)),
+        );
+        move |number| numbers.contains(&number) || turns.contains(&number)
     }
 
-    /// Releases the locks that it has taken after a mark, except for those that are staged.
+    /// Releases the locks that it has taken after a mark, except for those that are staged. It must not commit before it has
+    /// rolled back to that mark.
     pub fn unlock_after(&mut self, mark: Mark) {
+        self.forget_after(mark);
         if let Some((locker, numbers)) = self.locker.as_ref().zip(self.this.numbers.as_ref()) {
             locker.release((numbers.start + mark.0 + 1).min(numbers.end)..numbers.end);
         }
     }
 
     pub(super) fn unlock_all(&mut self) {
-        self.turn = None;
+        self.turns.clear();
         if let Some((locker, numbers)) = self.locker.as_ref().zip(self.numbers.take()) {
             locker.release(numbers);
         }
@@ -107,19 +110,14 @@ impl Transaction {
         let most = PAGE_KEYS.min(self.database.limits().operations / 4).max(1);
         let keys = &keys[..keys.len().min(most)];
         keys.iter().try_for_each(|key| self.check_unlocked(key))?;
-        if self.is_weak() {
-            let storages = BTreeSet::from_iter(keys.iter().filter_map(|key| keys::storage_of(key)));
-            for storage in storages {
-                if self.this.earlier.locked.insert(storage) {
-                    self.use_tables(&[(storage.0, TableMode::RowShare)]).await?;
-                }
-            }
+        for (table, storage) in BTreeSet::from_iter(keys.iter().filter_map(|key| keys::storage_of(key))) {
+            self.rely_on(table, storage).await?;
         }
         // Unlike a statement of READ COMMITTED, this level must notice what is committed while it waits.
         if self.rules.isolation == Isolation::RepeatableRead {
             self.snapshot().await?;
         }
-        self.turn = None;
+        self.turns.clear();
         let (locker, number) = self.locker();
         let taken = if self.staging.is_some() || locker.row_count() >= self.database.limits().operations / 4 {
             Box::pin(self.stage_locks(keys, wish)).await?
@@ -181,31 +179,32 @@ impl Transaction {
             let found = match (row.grant, row.written) {
                 (_, None) if !is_own => Found::Gone,
                 (None, _) => Found::Busy,
-                // That mode only promises that the row stays.
-                _ if mode == RowMode::KeyShare || planted(Mutant::LockedRowIsNotRead) => Found::Same,
+                _ if planted(Mutant::LockedRowIsNotRead) => Found::Same,
                 _ => self.locked_value(key, row, columns).await?.map_or(Found::Same, Found::Changed),
             };
-            if matches!(found, Found::Changed(_) | Found::Gone) {
-                self.check_change(key, found == Found::Gone, lock).await?;
-            }
             all.push(found);
+        }
+        // That mode only promises that the keys of a row stay, which the caller has to compare.
+        let counts = |found: &Found| {
+            *found == Found::Gone || matches!(found, Found::Changed(_)) && mode > RowMode::KeyShare
+        };
+        if all.iter().any(counts) {
+            self.check_change(&keys[0], lock).await?;
         }
         Ok(all)
     }
 
     /// Fails unless the statement can go on after a row has changed under it.
-    async fn check_change(&mut self, key: &[u8], is_gone: bool, lock: RowLock<'_>) -> Result<()> {
+    pub async fn check_change(&mut self, key: &[u8], lock: RowLock<'_>) -> Result<()> {
         match self.rules.isolation {
             Isolation::RepeatableRead => Err(self.final_conflict()),
             _ if lock.if_locked == IfLocked::Skip => Ok(()),
             Isolation::Serializable => Err(conflict()),
             Isolation::ReadCommitted => {
-                let Some(table) =
-                    keys::table_of(key).filter(|_| is_gone && !planted(Mutant::MovedRowIsSkipped))
-                else {
+                let Some(table) = keys::table_of(key).filter(|_| !planted(Mutant::MovedRowIsSkipped)) else {
                     return Ok(());
                 };
-                // The row may still be there under another key.
+                // The row may be under another key by now, and yet another row under this one.
                 let moved = self.database.store().get(keys::moved(table), Some(self.this.locked_at)).await?;
                 if moved.written > Some(lock.since) { Err(conflict()) } else { Ok(()) }
             }
@@ -330,7 +329,9 @@ impl Transaction {
 
     /// Notes that its commit has ended its row locks.
     pub(super) fn forget_row_locks(&mut self) {
-        if let Some(locker) = self.locker.as_ref().filter(|_| self.numbers.is_some() || self.turn.is_some()) {
+        if let Some(locker) =
+            self.locker.as_ref().filter(|_| self.numbers.is_some() || !self.turns.is_empty())
+        {
             locker.committed(self.is_own());
         }
     }
@@ -375,7 +376,7 @@ impl Transaction {
 
     /// Returns the error for a lost lock. Starting over cannot help if that belongs to the session.
     fn final_conflict_unless_own(&mut self) -> Error {
-        self.turn = None;
+        self.turns.clear();
         self.this.is_conflict_final |=
             self.locker.as_ref().is_some_and(|locker| locker.has_lost(|number| !self.is_own()(number)));
         lost()
@@ -384,15 +385,19 @@ impl Transaction {
     /// Waits until a lock no longer stops its commit. It keeps a row's lock for the next try.
     pub(super) async fn await_obstacle(&mut self, obstacle: Obstacle) -> Result<()> {
         self.release_claims();
-        // Holding one such lock while waiting for another could be a deadlock that no statement has asked for.
-        self.turn = None;
+        // Holding one such lock while waiting for another could be a deadlock that no statement has asked for. But in the
+        // end it has to, or the holders of two busy rows could keep it out for ever.
+        self.stops += 1;
+        if self.stops <= BRIEF_TURNS {
+            self.turns.clear();
+        }
         let locker = self.locker().0;
         locker.settle().await;
         match obstacle {
             Obstacle::Owner(owner) => self.waiter(&locker).await_owner(&owner).await,
             Obstacle::Row(key, mode) => {
                 let turn = locker.await_turn(key, mode, self.waiter(&locker)).await?;
-                self.turn = Some(turn);
+                self.turns.push(turn);
                 Ok(())
             }
         }

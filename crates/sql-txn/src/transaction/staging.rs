@@ -28,8 +28,8 @@ use crate::locks::Waiter;
 use crate::mutant::{Mutant, planted};
 use crate::span::after;
 use crate::{
-    Change, Check, Condition, Database, Intent, Locker, Locks, Obstacle, Owner, Priority, Span, Stage,
-    Staged, Timeouts, conflict,
+    Change, Check, Condition, Database, Intent, Locker, Locks, Obstacle, Priority, Span, Stage, Staged,
+    Timeouts, conflict,
 };
 
 /// The most changes in one call. Larger calls would hold up the writes of other clients.
@@ -67,8 +67,8 @@ pub(super) struct Decision {
 
 /// Why an attempt to stage has stopped.
 enum Stop {
-    /// An older transaction is in the way. Waiting for it while holding locks could be a deadlock.
-    Yields(Owner),
+    /// An older transaction is in the way, or a row lock. Waiting for it while holding locks could be a deadlock.
+    Yields(Obstacle),
     Fails(Error),
 }
 
@@ -88,6 +88,8 @@ struct Stager {
     timeouts: Timeouts,
     /// Its priority, unless it cannot yield.
     priority: Option<Priority>,
+    /// Whether it yields to row locks too. If it always did, a stream of small writers could starve it.
+    yields_to_rows: bool,
     /// All that the calls have in common.
     stage: Stage,
 }
@@ -114,7 +116,7 @@ impl Transaction {
     /// Gives up the locks that it has kept for a replay. They must not stay while the session waits for its client.
     pub fn release_locks(&mut self) {
         self.staging.take_if(|staging| !staging.is_relied_on);
-        self.turn = None;
+        self.turns.clear();
     }
 
     pub(super) fn has_staged_locks(&self) -> bool {
@@ -175,6 +177,7 @@ impl Transaction {
             locker,
             timeouts: self.rules.timeouts,
             priority: priority.filter(|_| !staging.is_relied_on),
+            yields_to_rows: !staging.is_relied_on && self.stops < MAX_ATTEMPTS,
             stage: Stage { owner, session, attempt, since, frees_space, locks: Locks::Spans(Vec::new()) },
         })
     }
@@ -200,9 +203,8 @@ impl Transaction {
         let (priority, frees_space, mut spans) =
             (self.priority_from(since), self.frees_space(), self.spans_to_lock()?);
         let most = self.database.limits().key_bytes;
-        let earlier = Vec::from_iter(
-            self.this.earlier.reads.iter().map(|(span, since)| (span.clone().fit(most), *since)),
-        );
+        let earlier =
+            Vec::from_iter(self.this.earlier.reads().map(|(span, since)| (span.clone().fit(most), since)));
         let tested = Vec::from_iter(spans.spans().map(|span| (span, since)).chain(earlier.iter().cloned()));
         earlier.into_iter().for_each(|(span, _)| spans.add(span));
         // Only a lack of memory merges spans that far, which would lock the transaction out of its own record.
@@ -236,9 +238,9 @@ impl Transaction {
                     return Err(conflict());
                 }
                 Err(Stop::Fails(error)) => return Err(before_decision(error)),
-                Err(Stop::Yields(older)) => {
+                Err(Stop::Yields(obstacle)) => {
                     self.staging = None;
-                    self.await_obstacle(Obstacle::Owner(older)).await?;
+                    self.await_obstacle(obstacle).await?;
                 }
             }
         }
@@ -434,6 +436,9 @@ impl Stager {
                     self.workspace.note_progress();
                     return Ok((timestamp, has_conflict));
                 }
+                Staged::Locked(row @ Obstacle::Row(..)) if self.yields_to_rows => {
+                    return Err(Stop::Yields(row));
+                }
                 Staged::Locked(Obstacle::Row(key, mode)) => {
                     turns.push(self.persist(|| self.locker.await_turn(key.clone(), mode, waiter())).await?);
                 }
@@ -442,7 +447,7 @@ impl Stager {
                     if open.is_some_and(|open| Some(open.priority) < self.priority)
                         && !planted(Mutant::YoungerWaitsWithLocks)
                     {
-                        return Err(Stop::Yields(other));
+                        return Err(Stop::Yields(Obstacle::Owner(other)));
                     }
                     self.persist(|| async { waiter().await_owner(&other).await }).await?;
                 }

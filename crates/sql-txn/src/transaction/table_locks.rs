@@ -1,7 +1,7 @@
 //! The table locks of a transaction.
 //!
 //! A table has a key for each of the three weak modes, which their users share, and one for the strong modes. A strong lock
-//! takes that, and then the keys of the weak modes that it conflicts with, the weakest first. A weak mode includes the
+//! takes the keys of the weak modes that it conflicts with, the weakest first, and then that one. Each key stands in for the
 //! weaker ones. So a transaction that a strong lock waits for can go on to any weak mode.
 //!
 //! No commit tests these keys, which lie in another range. Instead, whoever relies on a strong lock changes the version of
@@ -24,9 +24,9 @@ fn locks_for(table: Oid, mode: TableMode) -> Vec<(Bytes, RowMode)> {
             return vec![(keys::table_lock(table, mode), RowMode::Share)];
         }
         ShareUpdateExclusive => &[ShareUpdateExclusive],
-        Share | ShareRowExclusive => &[ShareUpdateExclusive, RowExclusive],
-        Exclusive => &[ShareUpdateExclusive, RowShare, RowExclusive],
-        AccessExclusive => &[ShareUpdateExclusive, AccessShare, RowShare, RowExclusive],
+        Share | ShareRowExclusive => &[RowExclusive, ShareUpdateExclusive],
+        Exclusive => &[RowShare, RowExclusive, ShareUpdateExclusive],
+        AccessExclusive => &[AccessShare, RowShare, RowExclusive, ShareUpdateExclusive],
     };
     excluded.iter().map(|mode| (keys::table_lock(table, *mode), RowMode::Update)).collect()
 }
@@ -44,7 +44,7 @@ impl Transaction {
         }
         for &(table, mode) in tables {
             let ((locker, number), key) = (self.locker(), keys::table_lock(table, mode));
-            let stronger = &TableMode::ALL[mode as usize + 1..=TableMode::RowExclusive as usize];
+            let stronger = &TableMode::ALL[mode as usize + 1..=TableMode::ShareUpdateExclusive as usize];
             if locker.uses(&key)
                 || stronger.iter().any(|mode| locker.uses(&keys::table_lock(table, *mode)))
                 || !self.is_public(table)

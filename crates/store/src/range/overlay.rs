@@ -441,8 +441,9 @@ impl Overlay {
         if let Some(session) = state.sessions().get(&id) {
             return Some(session.owner);
         }
-        let at = self.in_flight.binary_search_by_key(&id, |(_, effects)| effects.timestamp).ok()?;
-        match self.in_flight[at].1.body {
+        // Entries of row locks repeat the timestamp of their predecessor.
+        let at = self.in_flight.partition_point(|(_, effects)| effects.timestamp < id);
+        match self.in_flight.get(at).filter(|(_, effects)| effects.timestamp == id)?.1.body {
             Body::OpenSession { owner } => Some(owner),
             _ => None,
         }

@@ -245,9 +245,9 @@ impl Replica {
     ///
     /// # Errors
     /// The change was refused, and nothing was done.
-    pub fn change(
+    pub fn change<L, E: Engine>(
         &mut self,
-        now: Now,
+        context: &Context<'_, L, E>,
         token: Token,
         planned_on: LogPosition,
         changes: Vec<Change>,
@@ -255,7 +255,9 @@ impl Replica {
         if self.may_be_splitting() {
             return Err(ChangeError::InProgress);
         }
-        self.group.change(now.time, token, planned_on, changes)
+        // The change may end this leadership.
+        let _ = self.log_row_locks(context, |_| true);
+        self.group.change(context.now.time, token, planned_on, changes)
     }
 
     /// Starts to transfer the leadership. The status shows the result.

@@ -11,6 +11,7 @@ use store::command::request::{
 };
 use store::command::row_lock::{Grant, IfLocked, LockRows, LockedRows, Locker, Renewal, Takes, UnlockRows};
 use store::mutant::Mutant;
+use store::types::ClusterVersion;
 
 use crate::cluster::placement::cluster;
 use crate::cluster::ranges::{bytes, split};
@@ -316,4 +317,40 @@ fn a_range_with_row_locks_is_not_merged() {
         assert!(world.commits(&[("d", grant)], &["d"]));
         world.until("the merge", |world| world.listed().len() < ranges);
     });
+}
+
+#[test]
+fn a_stream_of_children_does_not_keep_their_parent_from_being_locked() {
+    let mut world = World::split_at(SPLITS);
+    world.routed(put("k", "parent")).unwrap();
+    let mut waiter = None;
+    for number in 0..400 {
+        world.submit(Request::Write(Write {
+            conditions: vec![Condition { key: bytes("k"), test: Test::Exists }],
+            operations: vec![Operation::Put { key: bytes(&format!("a{number}")), value: bytes("child") }],
+            ..Write::default()
+        }));
+        if number == 50 {
+            waiter = Some(world.submit(Request::LockRows(asking(1, &["k"], Mode::NoKeyUpdate, WAIT).into())));
+        }
+        world.pass_millis(1);
+    }
+    assert!(world.response(waiter.unwrap()).is_some());
+}
+
+#[test]
+fn an_unlock_does_not_overtake_its_request() {
+    let mut world = World::split_at(SPLITS);
+    let request = world.submit(Request::LockRows(asking(1, &["k"], Mode::Update, WAIT).into()));
+    world.routed(unlock(1, "k")).unwrap();
+    let _ = world.wait_for(request);
+    assert!(world.try_lock(2, "k", Mode::Update).is_some());
+}
+
+#[test]
+fn no_lock_is_tested_before_the_upgrade_of_all_nodes() {
+    let old = ClusterVersion(ClusterVersion::INTENTS.0 - 1);
+    let mut world = World::split_with(SPLITS, |settings| settings.supported = old);
+    let refusal = RequestError::NeedsUpgrade { needed: ClusterVersion::INTENTS, present: old };
+    assert_eq!(world.routed(commit(&[("k", Grant(1))], &["a"])), Err(refusal));
 }

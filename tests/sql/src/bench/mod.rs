@@ -83,6 +83,7 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
         println!("| {name} | {ours:.1} | {theirs:.1} | {:.2} |", ours / theirs)
     };
     println!("| load | kv-sql | PostgreSQL | ratio |\n|---|---|---|---|");
+    gateway.time("ALTER DATABASE postgres SET kv.minimum_isolation = 'read committed'").await;
     print("`-i -s 10`, seconds", servers.map(Pgbench::initialize));
     // The primary key has replaced all rows. Deleting the old ones would slow down both servers.
     let client = Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap();
@@ -95,6 +96,7 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
     let [ours, theirs] = servers.map(|server| server.serializable("-c 16 -M prepared"));
     print("the same, serializable", [ours[0], theirs[0]]);
     print("of which fail, %", [ours[1], theirs[1]]);
+    print("a queue with `SKIP LOCKED`, 32 workers", medians(runs, servers, Pgbench::queue_rate));
 
     let update = "UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid <= 100000";
     print("`UPDATE` of 100,000 rows, seconds", [gateway.time(update).await, postgres.time(update).await]);

@@ -23,6 +23,15 @@ INSERT INTO pgbench_history (tid, bid, aid, delta, mtime) VALUES (1, 1, :aid, :d
 END;
 ";
 
+/// A worker takes a job from a queue, and adds another one.
+const QUEUE: &str = r"
+BEGIN;
+SELECT id FROM jobs WHERE state = 'new' ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED \gset
+UPDATE jobs SET state = 'done' WHERE id = :id;
+INSERT INTO jobs (state) VALUES ('new');
+END;
+";
+
 /// pgbench on a server.
 #[derive(Clone, Copy)]
 pub struct Pgbench {
@@ -52,6 +61,18 @@ impl Pgbench {
         let script = NamedTempFile::new().unwrap();
         std::fs::write(&script, text).unwrap();
         number_after("tps = ", &output(self.run(flags).arg("-f").arg(script.path())))
+    }
+
+    /// Returns the jobs per second that 32 workers take from a new queue.
+    pub fn queue_rate(self) -> f64 {
+        let setup = "DROP TABLE IF EXISTS jobs; CREATE TABLE jobs (id bigserial PRIMARY KEY, state text); \
+            CREATE INDEX ON jobs (state, id); INSERT INTO jobs (state) SELECT 'new' FROM generate_series(1, 1000); ANALYZE jobs";
+        output(
+            Command::new(program("psql"))
+                .arg(format!("postgres://postgres@{}/postgres", self.server))
+                .args(["-c", setup]),
+        );
+        self.script_rate("-c 32 -M prepared", QUEUE)
     }
 
     /// Returns the transactions per second in serializable mode, and the percentage that fails.

@@ -2,6 +2,7 @@
 
 mod bank;
 mod lists;
+mod locks;
 
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::SeqCst;
@@ -150,6 +151,7 @@ impl Client {
             self.open = Some(connection);
             return Ok(response);
         };
+        println!("{sql}: {failure:?}");
         // Closing the connection rolls back.
         match &*failure.state {
             "08007" => Err(Failed::Perhaps),

@@ -111,7 +111,8 @@ impl Survey {
             let prefix = keys::storage_prefix(table, storage);
             let rows = keys::storage_of_rows(storage);
             let is_owned = self.catalog.table(table).is_ok_and(|table| {
-                table.storages().any(|own| own == rows)
+                key == keys::moved(table.id)
+                    || table.storages().any(|own| own == rows)
                     || table.builds.iter().any(|build| build.storages.contains(&rows))
             });
             if !is_owned

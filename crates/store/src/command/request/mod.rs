@@ -216,11 +216,21 @@ pub(crate) struct Call {
     pub(crate) voted_in: Option<Timestamp>,
     /// Whether its sender has been told that it waits for another transaction.
     pub(crate) is_blocked: bool,
+    /// For a request for row locks: its priority, once it has had to wait for a prepared part.
+    pub(crate) turn: Option<Priority>,
 }
 
 impl Call {
     pub(crate) fn new(token: Token, request: Request) -> Self {
-        Self { token, by: Requester::default(), request, until: None, voted_in: None, is_blocked: false }
+        Self {
+            token,
+            by: Requester::default(),
+            request,
+            until: None,
+            voted_in: None,
+            is_blocked: false,
+            turn: None,
+        }
     }
 
     pub(crate) fn read(token: Token, query: Query, consistency: Consistency) -> Self {

@@ -195,13 +195,14 @@ impl<E: Engine> Evaluator<'_, E> {
         Ok(self.search().first_in_the_way(self.overlay.holders().iter(), &[need])?.is_some())
     }
 
-    /// Returns those of some keys that no staged lock keeps from being deleted.
+    /// Returns those of some keys that no lock keeps from being deleted.
     pub(crate) fn deletable(&self, keys: Vec<Bytes>) -> Result<Vec<Bytes>, RangeError> {
         let (mut search, mut free) = (self.search(), Vec::new());
         for key in keys {
-            let holder = search
-                .first_in_the_way(self.overlay.holders().iter(), &[Need::of_key(&key, Mode::Update)])?;
-            free.extend(holder.is_none().then_some(key));
+            let need = Need::of_key(&key, Mode::Update);
+            let is_locked = self.overlay.row_locks.blockers(&need.keys, need.mode, None).next().is_some();
+            let holder = search.first_in_the_way(self.overlay.holders().iter(), &[need])?;
+            free.extend((holder.is_none() && !is_locked).then_some(key));
         }
         Ok(free)
     }

@@ -34,8 +34,12 @@ impl<E: Engine> Evaluator<'_, E> {
                     self.check_keys(&condition.keys())?;
                     request += end.len();
                 }
-                _ => {
+                test => {
                     self.check_key(&condition.key)?;
+                    // An older node could not even decode the part that has it.
+                    if let Test::Held(_) = test {
+                        self.check_knows_locks()?;
+                    }
                 }
             }
             if let Test::ValueIs(value) = &condition.test {

@@ -114,8 +114,8 @@ impl Replica {
                     refused => refused,
                 }
             }
-            // These two need no timestamp.
-            Request::RenewLocks(_) | Request::UnlockRows(_) => return self.execute(context, call, None, out),
+            // It needs no timestamp. Neither does `UnlockRows`, but that must not overtake a request for the same locks.
+            Request::RenewLocks(_) => return self.execute(context, call, None, out),
             ref request => {
                 let Some(write) = request.write() else { return self.schedule(context, call, out) };
                 match self.evaluate(context, |evaluator, _| Ok(evaluator.prescan(write)))? {

@@ -28,8 +28,8 @@ pub(in crate::replica) struct Ending {
 impl From<&Write> for Ending {
     fn from(write: &Write) -> Self {
         let mut ending = Self::default();
-        for (key, held) in write.held().filter(|(_, held)| !held.stays) {
-            ending.locks.push((key.clone(), held.grant));
+        for (key, held) in write.held() {
+            ending.locks.extend((!held.stays).then(|| (key.clone(), held.grant)));
             // The next holder of a key that is locked in the weakest mode waits for the whole log anyway.
             ending.leaves_no_trace = ending.leaves_no_trace
                 || held.mode > Mode::KeyShare

@@ -127,8 +127,8 @@ impl Replica {
         context: &Context<'_, L, E>,
         request: &LockRows,
     ) -> Result<Result<Taken, Refused>, StoreFault> {
-        // The locks were logged when the transfer began, and no more can be.
-        if self.group.raft().is_transferring() {
+        // The locks were logged when the transfer or the removal began, and no more can be.
+        if self.group.raft().is_transferring() || !self.group.raft().is_voter() {
             return Ok(Err(HANDING_OVER.into()));
         }
         let (now, limits) = (context.now.time, &context.settings.limits);

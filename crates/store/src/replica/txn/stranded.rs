@@ -51,6 +51,7 @@ fn first_locked(request: &Request, lock: &Lock, locks: &Locks) -> Option<Bytes> 
     let own = match request {
         Request::Read(read) => Access { keys: shown(&read.query, None), is_exclusive: false },
         Request::Claim { access, .. } => access.clone(),
+        Request::LockRows(request) => request.keys.first().map(|(key, mode)| mode.access(key))?,
         _ => request.write()?.accesses().find(meets)?,
     };
     let held = lock.accesses.iter().filter(|held| held.is_exclusive || own.is_exclusive);

@@ -68,6 +68,7 @@ impl Call {
             Request::Write(write) => write.priority,
             Request::Claim { priority, .. } => Some(*priority),
             Request::Stage(stage) => Some(stage.priority(self.token)),
+            Request::LockRows(_) => self.turn,
             Request::TxnStep(message) => match message.step {
                 TxnStep::Prepare(priority, _) => Some(priority),
                 _ => None,
@@ -221,6 +222,7 @@ impl Replica {
             return Some(call);
         }
         let bounds = self.state.descriptor().bounds();
+        let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
         let accesses = match (&call.request, call.request.write()) {
             (_, Some(write)) => merged(write.accesses().filter_map(|access| access.within(&bounds))),
             (Request::Claim { access, .. }, _) => access.within(&bounds).into_iter().collect(),
@@ -228,16 +230,21 @@ impl Replica {
                 merged(stage.accesses().filter_map(|access| access.within(&bounds)))
             }
             (Request::LockRows(request), _) if !planted(Mutant::GrantPassesPrepared) => {
-                let first = request.keys.first().map(|(key, mode)| mode.access(key));
-                let prepared =
-                    first.and_then(|access| Some(overlay.locks().colliding(&access).next()?.transaction));
-                let Some(prepared) = prepared else { return Some(call) };
+                let first = Vec::from_iter(request.keys.first().map(|(key, mode)| mode.access(key)));
+                let prepared = first
+                    .iter()
+                    .find_map(|access| Some(overlay.locks().colliding(access).next()?.transaction));
+                let Some(prepared) = prepared else {
+                    call.turn.take().into_iter().for_each(|priority| own.release(priority));
+                    return Some(call);
+                };
+                // Otherwise the parts of a steady stream of children would overlap for ever on the key of their parent.
+                own.wanted.add(context, *call.turn.get_or_insert(Priority { age, id: call.token.0 }), &first);
                 own.wait(context, Obstacle::Lock(prepared), call, out);
                 return None;
             }
             _ => return Some(call),
         };
-        let age = leadership.timestamps.granted().unwrap_or(overlay.timestamp().next());
         let (priority, transaction) =
             (call.priority().unwrap_or(Priority { age, id: call.token.0 }), call.transaction());
 

@@ -95,8 +95,8 @@ impl<L: LogReader, E: Engine> Store<L, E> {
         planned_on: LogPosition,
         changes: Vec<Change>,
     ) -> Result<(), AdminError> {
-        let proposed =
-            self.with(now, FIRST_RANGE, |first, _, _| first.change(now, token, planned_on, changes));
+        let proposed = self
+            .with(now, FIRST_RANGE, |first, context, _| first.change(context, token, planned_on, changes));
         Ok(proposed.ok_or(AdminError::NoReplica { range: FIRST_RANGE })??)
     }
 

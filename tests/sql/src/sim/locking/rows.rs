@@ -189,3 +189,63 @@ fn locks_of_a_dead_gateway_end() {
         assert!((5..20).contains(&(site.cluster.clock.now() - began).as_secs()));
     });
 }
+
+#[test]
+fn child_that_has_moved_or_has_new_storage_is_not_missed() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, &format!("{FAMILY}; CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE)")).await;
+        rows(&mut b, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await;
+        rows(&mut a, "TRUNCATE child; INSERT INTO child VALUES (1, 1)").await;
+        assert_eq!(b.run("DELETE FROM parent WHERE id = 1; COMMIT", None).await, failed("40001"));
+        rows(&mut b, "ROLLBACK").await;
+
+        rows(&mut a, "BEGIN; UPDATE child SET id = 3; INSERT INTO child VALUES (1, 2)").await;
+        behind(site, (&mut b, "DELETE FROM parent WHERE id = 1"), (&mut a, "COMMIT")).await;
+        assert_eq!(rows(&mut a, "TABLE child").await, ["1|2"]);
+    });
+}
+
+#[test]
+fn cursor_locks_its_rows_as_it_returns_them() {
+    with_clients(async |_, [mut a, mut b, _]| {
+        rows(&mut a, "BEGIN; DECLARE c CURSOR FOR SELECT id FROM t FOR UPDATE; SAVEPOINT s; FETCH c; ROLLBACK TO s; FETCH c").await;
+        assert_eq!(rows(&mut b, "SELECT id FROM t FOR UPDATE SKIP LOCKED").await, ["1", "3"]);
+    });
+}
+
+#[test]
+fn weakest_mode_notices_only_a_change_of_a_key() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, &format!("{FAMILY}; COMMIT; BEGIN; UPDATE parent SET code = 9 WHERE id = 1")).await;
+        let response =
+            behind(site, (&mut b, "SELECT id FROM parent WHERE code = 1 FOR KEY SHARE"), (&mut a, "COMMIT"))
+                .await;
+        assert_eq!(response, done(&["SELECT 0"]));
+        rows(&mut b, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await;
+        rows(&mut a, "UPDATE t SET n = 1").await;
+        assert_eq!(rows(&mut b, "SELECT n FROM t WHERE id = 1 FOR KEY SHARE").await, ["0"]);
+    });
+}
+
+#[test]
+fn sorted_upserts_and_large_commits_cause_no_deadlock() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        let upsert = |values: &str| {
+            format!("INSERT INTO parent VALUES {values} ON CONFLICT (code) DO UPDATE SET id = parent.id")
+        };
+        rows(&mut a, &format!("{FAMILY}; COMMIT; BEGIN; {}", upsert("(7, 1)"))).await;
+        let response =
+            behind(site, (&mut b, &upsert("(8, 1), (9, 9)")), (&mut a, &(upsert("(6, 9)") + "; COMMIT")))
+                .await;
+        assert_eq!(response, done(&["INSERT 0 2"]));
+
+        rows(&mut a, "INSERT INTO t SELECT generate_series(4, 40), 0").await;
+        site.cluster.state().limits.operations = 16;
+        rows(&mut a, "BEGIN; UPDATE t SET n = 5 WHERE id = 5").await;
+        rows(&mut b, "SET default_transaction_isolation = serializable").await;
+        assert_eq!(
+            behind(site, (&mut b, "UPDATE t SET n = n + 1"), (&mut a, "COMMIT")).await,
+            done(&["UPDATE 40"])
+        );
+    });
+}

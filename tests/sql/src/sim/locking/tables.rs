@@ -81,3 +81,31 @@ fn repeatable_read_takes_its_snapshot_after_its_table_lock() {
         assert_eq!(rows(&mut b, "SELECT sum(n) FROM t").await, ["3"]);
     });
 }
+
+#[test]
+fn commit_depends_neither_on_roles_nor_on_what_was_rolled_back() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut b, "CREATE ROLE app LOGIN SUPERUSER; CREATE TABLE u (n int)").await;
+        let mut app = site.gateways[0].try_login("app", "app").await.unwrap();
+        rows(&mut app, "BEGIN; INSERT INTO u VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (4, 0)").await;
+        assert_eq!(app.run("CREATE UNIQUE INDEX ON t (n)", None).await, failed("23505"));
+        rows(&mut app, "ROLLBACK TO s").await;
+        rows(&mut b, "CREATE INDEX ON t (n); UPDATE t SET n = 1; ALTER ROLE app CREATEDB").await;
+        rows(&mut app, "COMMIT").await;
+        assert_eq!(rows(&mut a, "TABLE u").await, ["1"]);
+    });
+}
+
+#[test]
+fn holder_of_a_table_lock_can_fill_and_index_the_table() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        site.cluster.state().limits.operations = 12;
+        rows(&mut a, "CREATE TABLE u (n int PRIMARY KEY); COMMIT; BEGIN; LOCK u").await;
+        rows(&mut a, &(1..40).fold("COPY u FROM STDIN\n".to_owned(), |data, n| format!("{data}{n}\n"))).await;
+        rows(&mut a, "COMMIT; BEGIN; INSERT INTO t VALUES (4, 0)").await;
+        let response =
+            behind(site, (&mut b, "ALTER TABLE t ADD note text"), (&mut a, "CREATE INDEX ON t (n); COMMIT"))
+                .await;
+        assert_eq!(response, done(&["ALTER TABLE"]));
+    });
+}

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, select};
+use futures_util::future::{join_all, select};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -131,7 +131,7 @@ struct Run {
 /// Makes the run with this seed, and returns how many transactions have committed. It panics if it finds a bug.
 pub fn run(seed: u64) -> usize {
     let cluster = Cluster::new(seed);
-    cluster.clock.run(async {
+    cluster.clock.run(Box::pin(async {
         let (database, gateway) = start_gateway(&cluster, 1);
         rows(&mut Client::connect(&cluster, &gateway), "CREATE DATABASE app").await;
         let id = database.latest_catalog().database_named("app").unwrap().id;
@@ -155,7 +155,7 @@ pub fn run(seed: u64) -> usize {
                 state.limits.silence = 4 * SILENCE;
             }
         }
-        FuturesUnordered::from_iter([(); GATEWAYS].map(|()| run.gateways_in_turn())).count().await;
+        FuturesUnordered::from_iter([(); GATEWAYS].map(|()| Box::pin(run.gateways_in_turn()))).count().await;
         cluster.state().has_faults = false;
         cluster.clock.sleep(Duration::from_secs(11)).await;
         let mut client = run.connect(&gateway);
@@ -164,7 +164,7 @@ pub fn run(seed: u64) -> usize {
         }
         rows(&mut client, "CALL kv_check()").await;
         run.commits.get()
-    })
+    }))
 }
 
 impl Run {
@@ -186,12 +186,13 @@ impl Run {
             let (database, gateway) = start_gateway(&self.cluster, self.next_id().into());
             let work = async {
                 while database.refresh().await.is_err() {}
-                join(self.session(&gateway, false), self.session(&gateway, true)).await;
+                join_all([false, true].map(|prepares| Box::pin(self.session(&gateway, prepares)))).await;
                 self.cluster.clock.sleep(Duration::from_secs(2)).await;
             };
             let life = if self.has_faults { self.cluster.up_to(4 * LIFE) } else { Duration::from_hours(1) };
             let death = self.cluster.clock.sleep(life);
-            select(pin!(work), select(pin!(death), pin!(maintain(&self.cluster, &database, &gateway)))).await;
+            select(pin!(work), select(pin!(death), Box::pin(maintain(&self.cluster, &database, &gateway))))
+                .await;
         }
     }
 
