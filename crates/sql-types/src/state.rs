@@ -127,6 +127,12 @@ impl SqlState {
         self == Self::SERIALIZATION_FAILURE
     }
 
+    /// Returns whether it is due to a value, or to a constraint that rows violate.
+    #[must_use]
+    pub fn is_about_data(self) -> bool {
+        ["22", "23"].iter().any(|class| self.0.starts_with(class))
+    }
+
     /// Returns whether it is due to the circumstances, and not to the statement or the data.
     #[must_use]
     pub fn is_transient(self) -> bool {

@@ -10,6 +10,7 @@ use sql_types::{Error, Oid, Result, bail};
 use super::contents;
 use super::control::needs_block;
 use crate::Session;
+use crate::scope::Scope;
 use crate::session::Block;
 
 impl Session {
@@ -78,25 +79,44 @@ fn tables_of(id: Oid, role: Oid, mode: TableMode, catalog: &Catalog) -> Result<V
     Ok(tables)
 }
 
-/// Returns the mode in which a schema change locks the tables that it changes. It always keeps writers out.
-pub(super) fn mode_of_change(node: &Node) -> TableMode {
-    let spares_readers = |command: &Node| match &command.node {
-        Some(NodeEnum::AlterTableCmd(command)) => {
-            match command.def.as_ref().and_then(|def| def.node.as_ref()) {
-                Some(NodeEnum::Constraint(constraint)) => constraint.contype() == ConstrType::ConstrForeign,
-                _ => command.subtype() == AlterTableType::AtValidateConstraint,
+/// Returns the table of `ALTER TABLE` or `CREATE INDEX`.
+pub(super) fn altered_table(node: &Node, scope: &Scope) -> Result<Option<Oid>> {
+    let relation = match &node.node {
+        Some(NodeEnum::AlterTableStmt(statement)) => statement.relation.as_ref(),
+        Some(NodeEnum::IndexStmt(statement)) => statement.relation.as_ref(),
+        _ => None,
+    };
+    let Some(relation) = relation else { return Ok(None) };
+    let name = sql_bind::relation_name(relation, scope)?;
+    Ok(match sql_system::find_relation(scope.catalog(), scope.search_path(), &name)? {
+        Some(Found::User(Kind::Table, id)) => Some(id),
+        _ => None,
+    })
+}
+
+/// Returns the mode in which a schema change locks the tables that it changes.
+pub(super) fn mode_of_change(node: &Node, is_alone: bool) -> TableMode {
+    // With other locks, a statement that lets writers pass could be in a deadlock that shows only late.
+    let weakest = if is_alone { TableMode::ShareUpdateExclusive } else { TableMode::ShareRowExclusive };
+    let of_command = |command: &Node| {
+        let Some(NodeEnum::AlterTableCmd(command)) = &command.node else { return TableMode::AccessExclusive };
+        match command.def.as_ref().and_then(|def| def.node.as_ref()) {
+            Some(NodeEnum::Constraint(key)) if key.contype() == ConstrType::ConstrForeign => {
+                TableMode::ShareRowExclusive
             }
+            _ if command.subtype() == AlterTableType::AtValidateConstraint => weakest,
+            _ => TableMode::AccessExclusive,
         }
-        _ => false,
     };
     match &node.node {
-        Some(NodeEnum::AlterTableStmt(statement)) if !statement.cmds.iter().all(spares_readers) => {
-            TableMode::AccessExclusive
+        Some(NodeEnum::AlterTableStmt(statement)) => {
+            statement.cmds.iter().map(of_command).fold(weakest, Ord::max)
         }
+        Some(NodeEnum::IndexStmt(statement)) if !statement.concurrent => TableMode::ShareRowExclusive,
         Some(NodeEnum::DropStmt(statement)) if !statement.concurrent => TableMode::AccessExclusive,
         Some(NodeEnum::TruncateStmt(_) | NodeEnum::RenameStmt(_) | NodeEnum::AlterObjectSchemaStmt(_)) => {
             TableMode::AccessExclusive
         }
-        _ => TableMode::ShareRowExclusive,
+        _ => weakest,
     }
 }

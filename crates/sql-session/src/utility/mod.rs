@@ -154,9 +154,16 @@ impl Session {
         };
         let before = self.transaction()?.mark();
         let result = sql_schema::run(request, &mut self.runtime(&scope)?.0, &mut notices).await;
-        if let Ok(sql_schema::Outcome::Done(_)) = result {
-            self.transaction()?.lock_changed_tables(before, lock::mode_of_change(&tree.node)).await?;
-        }
+        let mode = lock::mode_of_change(&tree.node, self.state.block == Block::None);
+        let tables = match &result {
+            Ok(sql_schema::Outcome::Done(_)) => self.transaction()?.changed_tables(Some(before), mode),
+            // The transactions that it has to wait for may yet mend the rows that have made it fail.
+            Err(error) if error.state.is_about_data() => {
+                Vec::from_iter(lock::altered_table(&tree.node, &scope)?.map(|table| (table, mode)))
+            }
+            _ => Vec::new(),
+        };
+        self.transaction()?.lock_for_change(tables).await?;
         let result = match result {
             Ok(sql_schema::Outcome::NeedsJob { is_temporary }) => {
                 let job = Some(Box::new(self.new_job(tree.own_text(), is_temporary, &scope)));

@@ -42,6 +42,8 @@ impl Session {
         if self.state.has_queried || self.state.has_written || !self.state.savepoints.is_empty() {
             bail!(ACTIVE_SQL_TRANSACTION, "SET TRANSACTION SNAPSHOT must be called before any query");
         }
+        // This tells the transaction its level.
+        self.scope()?;
         self.transaction()?.import_snapshot(name).await?;
         self.state.has_queried = true;
         Ok(())

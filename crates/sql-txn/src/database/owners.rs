@@ -85,6 +85,11 @@ impl OpenRecord {
         is_open(&self.owner)
     }
 
+    /// Ends its locks before it returns, unless the store fails.
+    pub async fn abort(self) {
+        let _ = self.database.store().write(abort(&self.owner)).await;
+    }
+
     /// Returns the value that commits an attempt, whose changes lie in these spans.
     pub fn committed(&self, attempt: u32, spans: impl Iterator<Item = Span>) -> Bytes {
         let mut value = [&attempt.to_be_bytes()[..], &self.owner.opened.to_be_bytes()].concat();
@@ -110,6 +115,10 @@ impl Drop for OpenRecord {
 
 fn is_open(owner: &Owner) -> Condition {
     Condition::Written(owner.record.clone(), Some(owner.opened))
+}
+
+fn abort(owner: &Owner) -> Write {
+    Write::freeing_space(vec![is_open(owner)], vec![(owner.record.clone(), None)])
 }
 
 /// What the record of an open transaction says.
@@ -203,7 +212,7 @@ async fn keep_alive(database: &Database) {
 async fn end_own(database: &Database) {
     let end = async |owner: Owner| {
         let store = database.store();
-        store.write(Write::freeing_space(vec![is_open(&owner)], vec![(owner.record.clone(), None)])).await?;
+        store.write(abort(&owner)).await?;
         match store.get(owner.record.clone(), None).await?.value {
             Some(value) => resolve(database, &owner.record, &value).await,
             None => Ok(()),

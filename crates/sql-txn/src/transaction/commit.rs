@@ -43,7 +43,8 @@ impl Transaction {
             self.this.is_conflict_final = true;
         }
         if self.changes_schema() {
-            self.take_changed_tables(None, TableMode::ShareRowExclusive).await?;
+            // Only a job has no locks yet.
+            self.take_for_change(self.changed_tables(None, TableMode::ShareUpdateExclusive)).await?;
         }
         self.store_large_rows().await?;
         self.store_new_sequences()?;

@@ -239,7 +239,10 @@ impl Transaction {
                 }
                 Err(Stop::Fails(error)) => return Err(before_decision(error)),
                 Err(Stop::Yields(obstacle)) => {
-                    self.staging = None;
+                    // While others wait for its record, its own wait would look like a deadlock.
+                    if let Some(staging) = self.staging.take() {
+                        staging.record.abort().await;
+                    }
                     self.await_obstacle(obstacle).await?;
                 }
             }

@@ -7,14 +7,21 @@
 //! No commit tests these keys, which lie in another range. Instead, whoever relies on a strong lock changes the version of
 //! the catalog under it, and a transaction has its table locks vouched for before it commits with a later version.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use sql_catalog::{IfLocked, Object, RowMode, TableMode, keys};
-use sql_types::{Oid, Result};
+use sql_types::{Oid, Result, SqlState};
 
 use super::{Isolation, Mark, Transaction};
-use crate::locks::{Kind, Wish};
+use crate::locks::{Kind, Timeouts, Waiter, Wish};
 use crate::mutant::{Mutant, planted};
 use crate::{Span, conflict};
+
+/// By this fraction of [`Limits::silence`](crate::Limits::silence), each try between writers waits longer than the last.
+const PATIENCE: u32 = 50;
+/// The pause after such a try, as a multiple of its wait.
+const PAUSE: u32 = 4;
 
 /// Returns the keys that a mode takes, in their order, each with its mode in the store.
 fn locks_for(table: Oid, mode: TableMode) -> Vec<(Bytes, RowMode)> {
@@ -75,6 +82,16 @@ impl Transaction {
         mode: TableMode,
         if_locked: IfLocked,
     ) -> Result<Option<bool>> {
+        self.take_table_within(table, mode, if_locked, self.rules.timeouts).await
+    }
+
+    async fn take_table_within(
+        &mut self,
+        table: Oid,
+        mode: TableMode,
+        if_locked: IfLocked,
+        timeouts: Timeouts,
+    ) -> Result<Option<bool>> {
         let ((locker, number), mut is_new) = (self.locker(), false);
         self.tables_vouched = self.tables_vouched.min(self.database.latest_catalog().version());
         locker.note_table(number, table, mode, false);
@@ -86,14 +103,32 @@ impl Transaction {
                 self.database.hand_back(&key).await?;
             }
             let wish = Wish { if_locked, ..Wish::new(number, Kind::Table, mode) };
-            let Some(locked) = locker.take(&[key], wish, self.waiter(&locker)).await? else {
-                return Ok(None);
-            };
+            let waiter = Waiter::new(&locker, &self.workspace, timeouts);
+            let Some(locked) = locker.take(&[key], wish, waiter).await? else { return Ok(None) };
             self.database.catalogs().catch_up_with(locked.moment).await?;
             is_new = true;
         }
         locker.note_table(number, table, mode, true);
         Ok(Some(is_new))
+    }
+
+    /// Keeps writers out of a table, but lets them pass while it waits for a long transaction: it withdraws, and tries
+    /// again with more patience. Returns whether the lock is new.
+    async fn take_table_between_writers(&mut self, table: Oid) -> Result<Option<bool>> {
+        let (database, own) = (self.database.clone(), self.rules.timeouts);
+        let (mut patience, mut left) = (Duration::ZERO, own.lock.unwrap_or(Duration::MAX));
+        loop {
+            patience += database.limits().silence / PATIENCE;
+            let timeouts = Timeouts { lock: Some(patience.min(left)), ..own };
+            match self.take_table_within(table, TableMode::ShareRowExclusive, IfLocked::Wait, timeouts).await
+            {
+                Err(error) if error.state == SqlState::LOCK_NOT_AVAILABLE && patience < left => {}
+                result => return result,
+            }
+            let pause = (patience * PAUSE).min(left - patience);
+            database.sleep(pause).await;
+            left -= patience + pause;
+        }
     }
 
     /// Runs `LOCK TABLE` for one table. Returns false if it is not to wait, and another transaction is in the way. Unless the
@@ -127,27 +162,35 @@ impl Transaction {
         Ok(true)
     }
 
-    /// Waits for the transactions that use the tables which it has changed after a mark, or at all, and keeps new ones out.
-    /// Returns whether it has taken a lock for that.
-    pub(super) async fn take_changed_tables(&mut self, after: Option<Mark>, mode: TableMode) -> Result<bool> {
+    /// Returns the tables that it has changed after a mark, or at all, with their modes.
+    pub fn changed_tables(&self, after: Option<Mark>, mode: TableMode) -> Vec<(Oid, TableMode)> {
+        let modes = [mode, mode.min(TableMode::ShareRowExclusive)];
+        let groups = self.changed_after(after).into_iter().zip(modes);
+        groups.flat_map(|(tables, mode)| tables.into_iter().map(move |table| (table, mode))).collect()
+    }
+
+    /// Waits for the transactions that use some tables, and keeps new ones out. Returns whether it has taken a lock for that.
+    /// `SHARE UPDATE EXCLUSIVE` stands for a change that must not hold up writers.
+    pub(super) async fn take_for_change(&mut self, tables: Vec<(Oid, TableMode)>) -> Result<bool> {
         if !self.rules.has_weak_neighbours || planted(Mutant::SchemaChangeTakesNoLock) {
             return Ok(false);
         }
         let mut is_new = false;
-        for (tables, mode) in self.changed_after(after).into_iter().zip([mode, TableMode::ShareRowExclusive])
-        {
-            for table in tables {
-                is_new |= self.is_public(table)
-                    && self.take_table(table, mode, IfLocked::Wait).await? == Some(true);
-            }
+        for (table, mode) in tables {
+            let taken = match mode {
+                _ if !self.is_public(table) => None,
+                TableMode::ShareUpdateExclusive => self.take_table_between_writers(table).await?,
+                _ => self.take_table(table, mode, IfLocked::Wait).await?,
+            };
+            is_new |= taken == Some(true);
         }
         Ok(is_new)
     }
 
-    /// Locks the tables that a schema change has changed after a mark. It fails with a conflict if the statement has to run
-    /// again, because of what their users have committed meanwhile.
-    pub async fn lock_changed_tables(&mut self, after: Mark, mode: TableMode) -> Result<()> {
-        if self.take_changed_tables(Some(after), mode).await? {
+    /// Locks tables for a schema change that has run. It fails with a conflict if the statement has to run again, because of
+    /// what their users have committed meanwhile.
+    pub async fn lock_for_change(&mut self, tables: Vec<(Oid, TableMode)>) -> Result<()> {
+        if self.take_for_change(tables).await? {
             let now = self.database.catalogs().probe().await?.timestamp;
             self.refresh(now).await?;
         }

@@ -67,7 +67,11 @@ fn nothing_of_another_database_can_be_reached() {
         assert_eq!(rows(&mut prod, "TABLE t").await, ["prod"]);
 
         let snapshot = rows(&mut prod, "BEGIN; SELECT pg_export_snapshot()").await.remove(1);
-        rows(&mut staging, &format!("BEGIN; SET TRANSACTION SNAPSHOT '{snapshot}'")).await;
+        rows(
+            &mut staging,
+            &format!("BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{snapshot}'"),
+        )
+        .await;
         assert_eq!(staging.run("TABLE t", None).await, failed("42P01"));
     });
 }

@@ -1,6 +1,8 @@
 //! Schedules with table locks.
 
-use super::{behind, done, with_clients};
+use futures_util::future::join;
+
+use super::{behind, done, later, with_clients};
 use crate::sim::pair::{failed, rows};
 
 /// What the keys of all table locks begin with.
@@ -65,6 +67,34 @@ pub fn lost_table_lock_fails_its_transaction() {
         site.cluster.state().row_locks.crash(TABLE_LOCKS);
         rows(&mut b, "BEGIN; LOCK gate; UPDATE t SET n = 1 WHERE id = 2; COMMIT").await;
         assert_eq!(a.run("COMMIT", None).await, failed("40001"));
+    });
+}
+
+#[test]
+fn writers_pass_a_concurrent_index_that_waits_for_a_long_transaction() {
+    with_clients(async |site, [mut a, mut b, mut c]| {
+        const BUILD: &str = "CREATE INDEX CONCURRENTLY ON t (n)";
+        rows(&mut a, "BEGIN; UPDATE t SET n = 1 WHERE id = 1").await;
+        rows(&mut b, "SET lock_timeout = '3s'").await;
+        assert_eq!(b.run(BUILD, None).await, failed("55P03"));
+        rows(&mut b, "RESET lock_timeout").await;
+        let writes = async {
+            for _ in 0..30 {
+                later(site, 100, &mut c, "UPDATE t SET n = n + 1 WHERE id = 2").await;
+            }
+            rows(&mut a, "COMMIT").await;
+        };
+        assert_eq!(join(b.run(BUILD, None), writes).await.0, done(&["CREATE INDEX"]));
+        assert_eq!(rows(&mut a, "SELECT id FROM t WHERE n IN (1, 30) ORDER BY id").await, ["1", "2"]);
+    });
+}
+
+#[test]
+fn schema_change_waits_before_it_objects_to_rows() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "BEGIN; UPDATE t SET n = id").await;
+        let response = behind(site, (&mut b, "CREATE UNIQUE INDEX ON t (n)"), (&mut a, "COMMIT")).await;
+        assert_eq!(response, done(&["CREATE INDEX"]));
     });
 }
 
