@@ -27,8 +27,8 @@ pub(crate) struct CatchUp {
     pass: Pass,
     /// The start of the next piece, and the place of its end among the bounds.
     next: Option<(Bytes, Position)>,
-    /// Whether it has found any change.
-    has_changes: bool,
+    /// Once it has found a change, the timestamp up to which it had looked for that.
+    first_found: Option<u64>,
     /// The keys that have changed in the present piece. The first of them wait in `keys` until a step has committed.
     changed: Option<Sorted>,
     keys: Vec<Bytes>,
@@ -55,8 +55,8 @@ impl CatchUp {
     pub async fn new(rows: Span, transaction: &mut Transaction) -> Result<Self> {
         let (since, bounds) =
             (transaction.keep_snapshot().await?, Tape::new(transaction.workspace().clone()));
-        let (next, (has_changes, changed, keys)) = (first_piece(&rows), Default::default());
-        Ok(Self { since, rows, bounds, pass: Pass::Remove, next, has_changes, changed, keys })
+        let (next, (first_found, changed, keys)) = (first_piece(&rows), Default::default());
+        Ok(Self { since, rows, bounds, pass: Pass::Remove, next, first_found, changed, keys })
     }
 
     /// Returns the timestamp of the snapshot.
@@ -80,7 +80,7 @@ impl CatchUp {
     ) -> Result<Step> {
         if self.take_keys(most)?.is_empty() {
             if self.next.is_none() {
-                if self.pass == Pass::Add || !self.has_changes {
+                if self.pass == Pass::Add || self.first_found.is_none() {
                     return Ok(Step::Done);
                 }
                 (self.pass, self.next) = (Pass::Add, first_piece(&self.rows));
@@ -132,8 +132,9 @@ impl CatchUp {
         if planted(Mutant::CatchUpEndsEarly) {
             until = until.midpoint(self.since());
         }
+        until = self.first_found.filter(|_| planted(Mutant::CatchUpIgnoresLaterChanges)).unwrap_or(until);
         let changed = transaction.changed_keys(piece, self.since(), until).await?;
-        self.has_changes |= changed.key().is_some();
+        self.first_found = self.first_found.or(changed.key().map(|_| until));
         (self.changed, self.next) = (Some(changed), end.map(|end| (end, position)));
         Ok(())
     }

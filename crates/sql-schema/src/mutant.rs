@@ -14,6 +14,8 @@ mutants::mutants! {
     BackfillIgnoresSchemaChange,
     /// A build catches up only to some moment before writers maintain it.
     CatchUpEndsEarly,
+    /// A build that catches up does not add the entries of rows that have changed since it began to remove others.
+    CatchUpIgnoresLaterChanges,
     /// A build that catches up leaves the entries that the changed rows had at its snapshot.
     CatchUpKeepsOldEntries,
     /// Temporary objects stay as they are when another session drops or alters what they depend on.

@@ -9,8 +9,9 @@ use sql_catalog::keys;
 use sql_txn::Span;
 
 use super::client::{Client, start_gateway};
+use super::data::Data;
 use super::pair::{failed, rows};
-use super::staging::{count_keys, until, with_tables};
+use super::staging::{until, with_tables};
 use super::store::{Cluster, data_prefix};
 use super::{TIDY_AFTER, stored};
 
@@ -18,6 +19,7 @@ use super::{TIDY_AFTER, stored};
 pub const SCHEDULES: &[fn()] = &[
     builds_catch_up_with_busy_writers,
     value_that_moves_during_a_backfill_is_no_duplicate,
+    value_that_moves_during_the_catch_up_stays_indexed,
     duplicates_are_found_wherever_they_are,
     rewrite_spoils_a_backfill,
     paused_load_does_not_refill_discarded_storage,
@@ -30,11 +32,21 @@ fn fills(cluster: &Cluster) -> usize {
     BTreeSet::from_iter(events.into_iter().map(|event| event.key)).len()
 }
 
-/// Runs a statement until it has stored some keys, and leaves it there.
+/// Runs a statement until something that is observed of the store has changed, and leaves it there.
+async fn run_until<T: PartialEq>(
+    statement: impl Future + Unpin,
+    cluster: &Cluster,
+    observe: impl Fn(&Data) -> T,
+) {
+    let before = observe(&cluster.state().data);
+    let has_changed = pin!(until(cluster, || observe(&cluster.state().data) != before));
+    assert!(matches!(select(statement, has_changed).await, Either::Right(_)), "the statement has ended");
+}
+
+/// Runs a statement until it has stored some keys.
 async fn begin(statement: impl Future + Unpin, cluster: &Cluster) {
-    let before = count_keys(cluster, &data_prefix());
-    let has_begun = pin!(until(cluster, || count_keys(cluster, &data_prefix()) > before));
-    assert!(matches!(select(statement, has_begun).await, Either::Right(_)), "the statement has ended");
+    let prefix = data_prefix();
+    run_until(statement, cluster, |data| data.with_prefix(&prefix, data.latest).len()).await;
 }
 
 fn builds_catch_up_with_busy_writers() {
@@ -71,6 +83,21 @@ fn value_that_moves_during_a_backfill_is_no_duplicate() {
         build.await;
         assert_eq!(fills(cluster), 1);
         assert_eq!(rows(&mut b, "SELECT id FROM t WHERE n = 1").await, ["60"]);
+    });
+}
+
+fn value_that_moves_during_the_catch_up_stays_indexed() {
+    with_tables(async |cluster, mut a, mut b| {
+        rows(&mut a, "UPDATE t SET n = id").await;
+        let mut build = pin!(rows(&mut a, "CREATE UNIQUE INDEX ON t (n)"));
+        run_until(build.as_mut(), cluster, |data| data.get(keys::VERSION, data.latest).written).await;
+        // One step cannot remove the old entries of all these rows.
+        rows(&mut b, "UPDATE t SET n = n + 100 WHERE id <= 12").await;
+        run_until(build.as_mut(), cluster, |data| data.with_prefix(keys::PROGRESS, data.latest)).await;
+        rows(&mut b, "UPDATE t SET n = 12 WHERE id = 60").await;
+        build.await;
+        assert_eq!(fills(cluster), 1);
+        assert_eq!(rows(&mut b, "SELECT id FROM t WHERE n = 12").await, ["60"]);
     });
 }
 

@@ -38,7 +38,7 @@ pub(super) fn with_tables(test: impl AsyncFnOnce(&Cluster, Client, Client)) {
     });
 }
 
-pub(super) fn count_keys(cluster: &Cluster, prefix: &[u8]) -> usize {
+fn count_keys(cluster: &Cluster, prefix: &[u8]) -> usize {
     let data = &cluster.state().data;
     data.with_prefix(prefix, data.latest).len()
 }

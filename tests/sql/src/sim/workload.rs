@@ -385,7 +385,10 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
         Bug::Txn(Txn::LoadReplacesRows | Txn::LoadMissesEarlierBatches) => Some(LOADS),
         Bug::Txn(Txn::LoadMissesNeighbours | Txn::RejectedLoadGoesOn)
         | Bug::Schema(
-            Schema::BackfillIgnoresSchemaChange | Schema::CatchUpEndsEarly | Schema::CatchUpKeepsOldEntries,
+            Schema::BackfillIgnoresSchemaChange
+            | Schema::CatchUpEndsEarly
+            | Schema::CatchUpIgnoresLaterChanges
+            | Schema::CatchUpKeepsOldEntries,
         ) => Some(BUILDS),
         Bug::Txn(
             Txn::SequenceIsWrittenBlindly
