@@ -115,7 +115,7 @@ impl Shadow {
         let id = |copy| {
             let mut last = None;
             row::columns(copy, |id, cell| {
-                last = Some(cell).filter(|_| id == Table::ROW_ID);
+                last = (id == Table::ROW_ID).then_some(cell);
                 Ok(())
             })
             .ok()?;
