@@ -52,7 +52,7 @@ impl Response {
 
     /// Returns whether it is an error that a serial execution without faults would not give.
     pub fn is_fault(&self) -> bool {
-        matches!(self, Self::Failed(state) if ["08007", "40001", "54000", "57014", "58000"].contains(&&**state))
+        matches!(self, Self::Failed(state) if ["08007", "40001", "40P01", "54000", "57014", "58000"].contains(&&**state))
     }
 }
 
@@ -90,8 +90,10 @@ impl Client {
         Self::connect_to(cluster, gateway, DEFAULT_DATABASE)
     }
 
+    /// Its transactions are serializable in any database.
     pub fn connect_to(cluster: &Cluster, gateway: &Arc<Gateway>, database: sql_types::Oid) -> Self {
-        let login = Login { user: "sim".into(), role: SUPERUSER, database, ..Login::default() };
+        let settings = vec![("default_transaction_isolation".into(), "serializable".into())];
+        let login = Login { user: "sim".into(), role: SUPERUSER, database, settings, ..Login::default() };
         Self::new(cluster, gateway, login, false)
     }
 

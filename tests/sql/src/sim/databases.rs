@@ -129,11 +129,15 @@ fn session_that_has_slipped_in_ends_with_its_database() {
         let mut a = site.gateways[0].login("postgres").await;
         rows(&mut a, "CREATE DATABASE shop").await;
         let mut late = site.gateways[1].login("shop").await;
-        rows(&mut late, "BEGIN; CREATE TABLE t AS SELECT 1").await;
+        let mut weak = site.gateways[1].login("shop").await;
+        rows(&mut late, "BEGIN ISOLATION LEVEL SERIALIZABLE; CREATE TABLE t AS SELECT 1").await;
+        rows(&mut weak, "BEGIN; CREATE TABLE u AS SELECT 1").await;
         // Its gateway is taken for dead, so nobody knows of it.
         site.gateways[1].kill();
         rows(&mut a, "DROP DATABASE shop").await;
         assert_eq!(late.run_to_end("COMMIT").await, "57P01");
+        assert_eq!(weak.run("COMMIT", None).await, failed("40001"));
+        assert_eq!(weak.run_to_end("SELECT").await, "57P01");
         assert_eq!((site.count(keys::DESCRIPTORS), site.count(&data_prefix())), (0, 0));
     });
 }

@@ -232,7 +232,8 @@ impl Run {
         start_gateway(&self.cluster, self.started.get())
     }
 
-    /// Half of the runs are in `template1`, whose descriptors are stored like those of a new database.
+    /// Half of the runs are in `template1`, whose descriptors are stored like those of a new database, and whose schema
+    /// changes lock their tables.
     fn connect(&self, gateway: &Arc<Gateway>) -> Client {
         Client::connect_to(&self.cluster, gateway, [sql_catalog::DEFAULT_DATABASE, 1][self.seed as usize % 2])
     }

@@ -50,8 +50,11 @@ impl Observed {
 
 /// Checks a history. `commits` are positions in it, with their timestamps.
 pub fn check(history: &[Observed], commits: &[(usize, u64)]) -> Result<(), String> {
-    if let Some(refused) = history.iter().find(|it| it.responses.contains(&Response::Failed("0A000".into())))
-    {
+    // As in PostgreSQL, a column keeps its type while a view uses it.
+    let is_refused = |(sql, response): (&String, &Response)| {
+        *response == Response::Failed("0A000".into()) && !sql.contains("items ALTER code TYPE")
+    };
+    if let Some(refused) = history.iter().find(|it| it.statements.iter().zip(&it.responses).any(is_refused)) {
         return Err(format!("a statement is not supported: {refused:?}"));
     }
     let mut committed = BTreeSet::new();

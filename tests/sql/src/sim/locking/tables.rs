@@ -1,8 +1,6 @@
 //! Schedules with table locks.
 
-use futures_util::future::join;
-
-use super::{behind, done, later, with_clients};
+use super::{behind, done, with_clients};
 use crate::sim::pair::{failed, rows};
 
 /// What the keys of all table locks begin with.
@@ -80,11 +78,11 @@ fn writers_pass_a_concurrent_index_that_waits_for_a_long_transaction() {
         rows(&mut b, "RESET lock_timeout").await;
         let writes = async {
             for _ in 0..30 {
-                later(site, 100, &mut c, "UPDATE t SET n = n + 1 WHERE id = 2").await;
+                super::later(site, 100, &mut c, "UPDATE t SET n = n + 1 WHERE id = 2").await;
             }
             rows(&mut a, "COMMIT").await;
         };
-        assert_eq!(join(b.run(BUILD, None), writes).await.0, done(&["CREATE INDEX"]));
+        assert_eq!(futures_util::future::join(b.run(BUILD, None), writes).await.0, done(&["CREATE INDEX"]));
         assert_eq!(rows(&mut a, "SELECT id FROM t WHERE n IN (1, 30) ORDER BY id").await, ["1", "2"]);
     });
 }
