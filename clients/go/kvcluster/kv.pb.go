@@ -21,6 +21,67 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The strength of a row lock. These are the row modes of PostgreSQL.
+type LockMode int32
+
+const (
+	// Invalid.
+	LockMode_LOCK_MODE_UNSPECIFIED LockMode = 0
+	// Others may not delete the key.
+	LockMode_LOCK_MODE_KEY_SHARE LockMode = 1
+	// Others may not change the key.
+	LockMode_LOCK_MODE_SHARE LockMode = 2
+	// Others may only lock the key in LOCK_MODE_KEY_SHARE.
+	LockMode_LOCK_MODE_NO_KEY_UPDATE LockMode = 3
+	// Others may not lock the key, nor commit on the condition that it exists.
+	LockMode_LOCK_MODE_UPDATE LockMode = 4
+)
+
+// Enum value maps for LockMode.
+var (
+	LockMode_name = map[int32]string{
+		0: "LOCK_MODE_UNSPECIFIED",
+		1: "LOCK_MODE_KEY_SHARE",
+		2: "LOCK_MODE_SHARE",
+		3: "LOCK_MODE_NO_KEY_UPDATE",
+		4: "LOCK_MODE_UPDATE",
+	}
+	LockMode_value = map[string]int32{
+		"LOCK_MODE_UNSPECIFIED":   0,
+		"LOCK_MODE_KEY_SHARE":     1,
+		"LOCK_MODE_SHARE":         2,
+		"LOCK_MODE_NO_KEY_UPDATE": 3,
+		"LOCK_MODE_UPDATE":        4,
+	}
+)
+
+func (x LockMode) Enum() *LockMode {
+	p := new(LockMode)
+	*p = x
+	return p
+}
+
+func (x LockMode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LockMode) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[0].Descriptor()
+}
+
+func (LockMode) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[0]
+}
+
+func (x LockMode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LockMode.Descriptor instead.
+func (LockMode) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{0}
+}
+
 // What must be true of the key when it is locked.
 type StagedKey_Check int32
 
@@ -62,11 +123,11 @@ func (x StagedKey_Check) String() string {
 }
 
 func (StagedKey_Check) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvcluster_v1_kv_proto_enumTypes[0].Descriptor()
+	return file_kvcluster_v1_kv_proto_enumTypes[1].Descriptor()
 }
 
 func (StagedKey_Check) Type() protoreflect.EnumType {
-	return &file_kvcluster_v1_kv_proto_enumTypes[0]
+	return &file_kvcluster_v1_kv_proto_enumTypes[1]
 }
 
 func (x StagedKey_Check) Number() protoreflect.EnumNumber {
@@ -92,6 +153,10 @@ const (
 	StagedKey_INTENT_PUT StagedKey_Intent = 3
 	// It deletes the key when it commits.
 	StagedKey_INTENT_DELETE StagedKey_Intent = 4
+	// It locks the key as a put does.
+	StagedKey_INTENT_NO_KEY_UPDATE StagedKey_Intent = 5
+	// It locks the key as a delete does.
+	StagedKey_INTENT_UPDATE StagedKey_Intent = 6
 )
 
 // Enum value maps for StagedKey_Intent.
@@ -102,13 +167,17 @@ var (
 		2: "INTENT_SHARE",
 		3: "INTENT_PUT",
 		4: "INTENT_DELETE",
+		5: "INTENT_NO_KEY_UPDATE",
+		6: "INTENT_UPDATE",
 	}
 	StagedKey_Intent_value = map[string]int32{
-		"INTENT_UNSPECIFIED": 0,
-		"INTENT_KEY_SHARE":   1,
-		"INTENT_SHARE":       2,
-		"INTENT_PUT":         3,
-		"INTENT_DELETE":      4,
+		"INTENT_UNSPECIFIED":   0,
+		"INTENT_KEY_SHARE":     1,
+		"INTENT_SHARE":         2,
+		"INTENT_PUT":           3,
+		"INTENT_DELETE":        4,
+		"INTENT_NO_KEY_UPDATE": 5,
+		"INTENT_UPDATE":        6,
 	}
 )
 
@@ -123,11 +192,11 @@ func (x StagedKey_Intent) String() string {
 }
 
 func (StagedKey_Intent) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvcluster_v1_kv_proto_enumTypes[1].Descriptor()
+	return file_kvcluster_v1_kv_proto_enumTypes[2].Descriptor()
 }
 
 func (StagedKey_Intent) Type() protoreflect.EnumType {
-	return &file_kvcluster_v1_kv_proto_enumTypes[1]
+	return &file_kvcluster_v1_kv_proto_enumTypes[2]
 }
 
 func (x StagedKey_Intent) Number() protoreflect.EnumNumber {
@@ -137,6 +206,165 @@ func (x StagedKey_Intent) Number() protoreflect.EnumNumber {
 // Deprecated: Use StagedKey_Intent.Descriptor instead.
 func (StagedKey_Intent) EnumDescriptor() ([]byte, []int) {
 	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{55, 1}
+}
+
+// What to do about a key that another session has locked.
+type LockRowsRequest_IfLocked int32
+
+const (
+	// If it is the first key, queue for it, and wait for `wait_millis`. Otherwise end there.
+	LockRowsRequest_IF_LOCKED_WAIT LockRowsRequest_IfLocked = 0
+	// Go on with the next key.
+	LockRowsRequest_IF_LOCKED_SKIP LockRowsRequest_IfLocked = 1
+	// End there.
+	LockRowsRequest_IF_LOCKED_STOP LockRowsRequest_IfLocked = 2
+)
+
+// Enum value maps for LockRowsRequest_IfLocked.
+var (
+	LockRowsRequest_IfLocked_name = map[int32]string{
+		0: "IF_LOCKED_WAIT",
+		1: "IF_LOCKED_SKIP",
+		2: "IF_LOCKED_STOP",
+	}
+	LockRowsRequest_IfLocked_value = map[string]int32{
+		"IF_LOCKED_WAIT": 0,
+		"IF_LOCKED_SKIP": 1,
+		"IF_LOCKED_STOP": 2,
+	}
+)
+
+func (x LockRowsRequest_IfLocked) Enum() *LockRowsRequest_IfLocked {
+	p := new(LockRowsRequest_IfLocked)
+	*p = x
+	return p
+}
+
+func (x LockRowsRequest_IfLocked) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LockRowsRequest_IfLocked) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[3].Descriptor()
+}
+
+func (LockRowsRequest_IfLocked) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[3]
+}
+
+func (x LockRowsRequest_IfLocked) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LockRowsRequest_IfLocked.Descriptor instead.
+func (LockRowsRequest_IfLocked) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62, 0}
+}
+
+// Which keys to lock. The others are passed over.
+type LockRowsRequest_Takes int32
+
+const (
+	// All of them.
+	LockRowsRequest_TAKES_ALL LockRowsRequest_Takes = 0
+	// Those that have a value.
+	LockRowsRequest_TAKES_PRESENT LockRowsRequest_Takes = 1
+	// Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE.
+	LockRowsRequest_TAKES_ABSENT LockRowsRequest_Takes = 2
+)
+
+// Enum value maps for LockRowsRequest_Takes.
+var (
+	LockRowsRequest_Takes_name = map[int32]string{
+		0: "TAKES_ALL",
+		1: "TAKES_PRESENT",
+		2: "TAKES_ABSENT",
+	}
+	LockRowsRequest_Takes_value = map[string]int32{
+		"TAKES_ALL":     0,
+		"TAKES_PRESENT": 1,
+		"TAKES_ABSENT":  2,
+	}
+)
+
+func (x LockRowsRequest_Takes) Enum() *LockRowsRequest_Takes {
+	p := new(LockRowsRequest_Takes)
+	*p = x
+	return p
+}
+
+func (x LockRowsRequest_Takes) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LockRowsRequest_Takes) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[4].Descriptor()
+}
+
+func (LockRowsRequest_Takes) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[4]
+}
+
+func (x LockRowsRequest_Takes) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LockRowsRequest_Takes.Descriptor instead.
+func (LockRowsRequest_Takes) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62, 1}
+}
+
+// What has become of a lock.
+type RenewLocksResponse_Renewal int32
+
+const (
+	// It has ended.
+	RenewLocksResponse_RENEWAL_LOST RenewLocksResponse_Renewal = 0
+	// It is held.
+	RenewLocksResponse_RENEWAL_HELD RenewLocksResponse_Renewal = 1
+	// It is held, and others wait for it.
+	RenewLocksResponse_RENEWAL_WANTED RenewLocksResponse_Renewal = 2
+)
+
+// Enum value maps for RenewLocksResponse_Renewal.
+var (
+	RenewLocksResponse_Renewal_name = map[int32]string{
+		0: "RENEWAL_LOST",
+		1: "RENEWAL_HELD",
+		2: "RENEWAL_WANTED",
+	}
+	RenewLocksResponse_Renewal_value = map[string]int32{
+		"RENEWAL_LOST":   0,
+		"RENEWAL_HELD":   1,
+		"RENEWAL_WANTED": 2,
+	}
+)
+
+func (x RenewLocksResponse_Renewal) Enum() *RenewLocksResponse_Renewal {
+	p := new(RenewLocksResponse_Renewal)
+	*p = x
+	return p
+}
+
+func (x RenewLocksResponse_Renewal) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RenewLocksResponse_Renewal) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvcluster_v1_kv_proto_enumTypes[5].Descriptor()
+}
+
+func (RenewLocksResponse_Renewal) Type() protoreflect.EnumType {
+	return &file_kvcluster_v1_kv_proto_enumTypes[5]
+}
+
+func (x RenewLocksResponse_Renewal) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RenewLocksResponse_Renewal.Descriptor instead.
+func (RenewLocksResponse_Renewal) EnumDescriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68, 0}
 }
 
 // How fresh a read must be. Reads without it are linearizable. It is rejected if no level is set.
@@ -372,6 +600,7 @@ type Condition struct {
 	//	*Condition_Version
 	//	*Condition_Unchanged
 	//	*Condition_BarrierAtMost
+	//	*Condition_Held
 	Test          isCondition_Test `protobuf_oneof:"test"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -466,6 +695,15 @@ func (x *Condition) GetBarrierAtMost() uint64 {
 	return 0
 }
 
+func (x *Condition) GetHeld() *Held {
+	if x != nil {
+		if x, ok := x.Test.(*Condition_Held); ok {
+			return x.Held
+		}
+	}
+	return nil
+}
+
 type isCondition_Test interface {
 	isCondition_Test()
 }
@@ -496,6 +734,11 @@ type Condition_BarrierAtMost struct {
 	BarrierAtMost uint64 `protobuf:"varint,6,opt,name=barrier_at_most,json=barrierAtMost,proto3,oneof"`
 }
 
+type Condition_Held struct {
+	// A row lock on the key must not have been lost: see Kv.LockRows. Only in a WriteRequest.
+	Held *Held `protobuf:"bytes,7,opt,name=held,proto3,oneof"`
+}
+
 func (*Condition_Exists) isCondition_Test() {}
 
 func (*Condition_Value) isCondition_Test() {}
@@ -505,6 +748,8 @@ func (*Condition_Version) isCondition_Test() {}
 func (*Condition_Unchanged) isCondition_Test() {}
 
 func (*Condition_BarrierAtMost) isCondition_Test() {}
+
+func (*Condition_Held) isCondition_Test() {}
 
 // Requires that no key was set or deleted after a timestamp. That includes new keys in a span. By default, the spans of
 // one write may contain 20,000 keys in each range. Deleted keys do not count.
@@ -3864,6 +4109,8 @@ type StageRequest struct {
 	Keys []*StagedKey `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The spans, in ascending order and without overlaps. At most 1,024.
 	Spans []*StagedSpan `protobuf:"bytes,6,rep,name=spans,proto3" json:"spans,omitempty"`
+	// The session whose row locks are not in the way.
+	Session *uint64 `protobuf:"fixed64,7,opt,name=session,proto3,oneof" json:"session,omitempty"`
 	// Reserved. Must be empty.
 	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3940,6 +4187,13 @@ func (x *StageRequest) GetSpans() []*StagedSpan {
 		return x.Spans
 	}
 	return nil
+}
+
+func (x *StageRequest) GetSession() uint64 {
+	if x != nil && x.Session != nil {
+		return *x.Session
+	}
+	return 0
 }
 
 func (x *StageRequest) GetKeyspace() string {
@@ -4133,6 +4387,693 @@ func (x *ResolveResponse) GetResume() []byte {
 	return nil
 }
 
+// A key, and the mode to lock it in.
+type KeyToLock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The mode. Required.
+	Mode          LockMode `protobuf:"varint,2,opt,name=mode,proto3,enum=kvcluster.v1.LockMode" json:"mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyToLock) Reset() {
+	*x = KeyToLock{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyToLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyToLock) ProtoMessage() {}
+
+func (x *KeyToLock) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyToLock.ProtoReflect.Descriptor instead.
+func (*KeyToLock) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *KeyToLock) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyToLock) GetMode() LockMode {
+	if x != nil {
+		return x.Mode
+	}
+	return LockMode_LOCK_MODE_UNSPECIFIED
+}
+
+// The request of Kv.LockRows.
+type LockRowsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random number for the session. Its locks never get in each other's way.
+	Session uint64 `protobuf:"fixed64,1,opt,name=session,proto3" json:"session,omitempty"`
+	// Groups the locks that are released together. Asking again with the same number, key and mode gives the same grant.
+	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// The keys, in the order in which to lock them. As many as a write may have operations.
+	Keys []*KeyToLock `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
+	// What to do about the locks of others.
+	IfLocked LockRowsRequest_IfLocked `protobuf:"varint,4,opt,name=if_locked,json=ifLocked,proto3,enum=kvcluster.v1.LockRowsRequest_IfLocked" json:"if_locked,omitempty"`
+	// How long to wait, in milliseconds. The node waits for at most an election timeout. A request that follows within ten
+	// heartbeats keeps the place in the queue.
+	WaitMillis uint32 `protobuf:"varint,5,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
+	// End once so many keys are locked. 0: no limit.
+	Most uint32 `protobuf:"varint,6,opt,name=most,proto3" json:"most,omitempty"`
+	// Which keys to lock.
+	Takes LockRowsRequest_Takes `protobuf:"varint,7,opt,name=takes,proto3,enum=kvcluster.v1.LockRowsRequest_Takes" json:"takes,omitempty"`
+	// Leave out the values that were written at or before this timestamp.
+	Since uint64 `protobuf:"varint,8,opt,name=since,proto3" json:"since,omitempty"`
+	// Log the locks before responding, so that no crash loses them.
+	Durable bool `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`
+	// Also wait behind earlier requests that conflict with this one, unless the session holds the key already.
+	Fair bool `protobuf:"varint,10,opt,name=fair,proto3" json:"fair,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockRowsRequest) Reset() {
+	*x = LockRowsRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockRowsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockRowsRequest) ProtoMessage() {}
+
+func (x *LockRowsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockRowsRequest.ProtoReflect.Descriptor instead.
+func (*LockRowsRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *LockRowsRequest) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *LockRowsRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *LockRowsRequest) GetKeys() []*KeyToLock {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *LockRowsRequest) GetIfLocked() LockRowsRequest_IfLocked {
+	if x != nil {
+		return x.IfLocked
+	}
+	return LockRowsRequest_IF_LOCKED_WAIT
+}
+
+func (x *LockRowsRequest) GetWaitMillis() uint32 {
+	if x != nil {
+		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *LockRowsRequest) GetMost() uint32 {
+	if x != nil {
+		return x.Most
+	}
+	return 0
+}
+
+func (x *LockRowsRequest) GetTakes() LockRowsRequest_Takes {
+	if x != nil {
+		return x.Takes
+	}
+	return LockRowsRequest_TAKES_ALL
+}
+
+func (x *LockRowsRequest) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *LockRowsRequest) GetDurable() bool {
+	if x != nil {
+		return x.Durable
+	}
+	return false
+}
+
+func (x *LockRowsRequest) GetFair() bool {
+	if x != nil {
+		return x.Fair
+	}
+	return false
+}
+
+func (x *LockRowsRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// What has become of a key in Kv.LockRows.
+type LockedRow struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names this holding of the lock. Absent if the key was passed over.
+	Grant *uint64 `protobuf:"fixed64,1,opt,name=grant,proto3,oneof" json:"grant,omitempty"`
+	// The version of its value. 0: it has none.
+	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The value, if its version is above `since` and the key was not skipped.
+	Value         []byte `protobuf:"bytes,3,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockedRow) Reset() {
+	*x = LockedRow{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockedRow) ProtoMessage() {}
+
+func (x *LockedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockedRow.ProtoReflect.Descriptor instead.
+func (*LockedRow) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *LockedRow) GetGrant() uint64 {
+	if x != nil && x.Grant != nil {
+		return *x.Grant
+	}
+	return 0
+}
+
+func (x *LockedRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *LockedRow) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// The response of Kv.LockRows.
+type LockRowsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The results for the first keys. Ask again for the others.
+	Rows []*LockedRow `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	// The sessions whose locks are in the way of the next key, if that is why the call has ended there.
+	Blockers []uint64 `protobuf:"fixed64,2,rep,packed,name=blockers,proto3" json:"blockers,omitempty"`
+	// A snapshot timestamp that shows the commits of all who held the keys before.
+	Timestamp uint64 `protobuf:"varint,3,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	// The barrier: see Kv.RaiseBarrier.
+	Barrier uint64 `protobuf:"varint,4,opt,name=barrier,proto3" json:"barrier,omitempty"`
+	// The blockers hold no such lock, and are only ahead in the queue.
+	OnlyBehind    bool `protobuf:"varint,5,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockRowsResponse) Reset() {
+	*x = LockRowsResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockRowsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockRowsResponse) ProtoMessage() {}
+
+func (x *LockRowsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockRowsResponse.ProtoReflect.Descriptor instead.
+func (*LockRowsResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *LockRowsResponse) GetRows() []*LockedRow {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *LockRowsResponse) GetBlockers() []uint64 {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
+}
+
+func (x *LockRowsResponse) GetTimestamp() uint64 {
+	if x != nil {
+		return x.Timestamp
+	}
+	return 0
+}
+
+func (x *LockRowsResponse) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
+	}
+	return 0
+}
+
+func (x *LockRowsResponse) GetOnlyBehind() bool {
+	if x != nil {
+		return x.OnlyBehind
+	}
+	return false
+}
+
+// The test that a row lock has been held ever since it was granted. The other locks of its session then do not stop the
+// write either.
+type Held struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The grant.
+	Grant uint64 `protobuf:"fixed64,1,opt,name=grant,proto3" json:"grant,omitempty"`
+	// Its mode. Required.
+	Mode LockMode `protobuf:"varint,2,opt,name=mode,proto3,enum=kvcluster.v1.LockMode" json:"mode,omitempty"`
+	// The lock outlasts the write. Otherwise it ends if the write takes effect.
+	Stays         bool `protobuf:"varint,3,opt,name=stays,proto3" json:"stays,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Held) Reset() {
+	*x = Held{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Held) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Held) ProtoMessage() {}
+
+func (x *Held) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Held.ProtoReflect.Descriptor instead.
+func (*Held) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *Held) GetGrant() uint64 {
+	if x != nil {
+		return x.Grant
+	}
+	return 0
+}
+
+func (x *Held) GetMode() LockMode {
+	if x != nil {
+		return x.Mode
+	}
+	return LockMode_LOCK_MODE_UNSPECIFIED
+}
+
+func (x *Held) GetStays() bool {
+	if x != nil {
+		return x.Stays
+	}
+	return false
+}
+
+// A row lock that was granted.
+type GrantedLock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The grant.
+	Grant         uint64 `protobuf:"fixed64,2,opt,name=grant,proto3" json:"grant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantedLock) Reset() {
+	*x = GrantedLock{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantedLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantedLock) ProtoMessage() {}
+
+func (x *GrantedLock) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantedLock.ProtoReflect.Descriptor instead.
+func (*GrantedLock) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *GrantedLock) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *GrantedLock) GetGrant() uint64 {
+	if x != nil {
+		return x.Grant
+	}
+	return 0
+}
+
+// The request of Kv.RenewLocks.
+type RenewLocksRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The locks, best in the order of their keys. As many as a write may have operations.
+	Locks []*GrantedLock `protobuf:"bytes,1,rep,name=locks,proto3" json:"locks,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewLocksRequest) Reset() {
+	*x = RenewLocksRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewLocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewLocksRequest) ProtoMessage() {}
+
+func (x *RenewLocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewLocksRequest.ProtoReflect.Descriptor instead.
+func (*RenewLocksRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *RenewLocksRequest) GetLocks() []*GrantedLock {
+	if x != nil {
+		return x.Locks
+	}
+	return nil
+}
+
+func (x *RenewLocksRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.RenewLocks.
+type RenewLocksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The results for the first locks. Ask again for the others.
+	Renewals      []RenewLocksResponse_Renewal `protobuf:"varint,1,rep,packed,name=renewals,proto3,enum=kvcluster.v1.RenewLocksResponse_Renewal" json:"renewals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewLocksResponse) Reset() {
+	*x = RenewLocksResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewLocksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewLocksResponse) ProtoMessage() {}
+
+func (x *RenewLocksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewLocksResponse.ProtoReflect.Descriptor instead.
+func (*RenewLocksResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *RenewLocksResponse) GetRenewals() []RenewLocksResponse_Renewal {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+// The request of Kv.UnlockRows.
+type UnlockRowsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session.
+	Session uint64 `protobuf:"fixed64,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The lowest `number` of the locks to end.
+	FirstNumber uint64 `protobuf:"varint,2,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
+	// The `number` after the highest one.
+	EndNumber uint64 `protobuf:"varint,3,opt,name=end_number,json=endNumber,proto3" json:"end_number,omitempty"`
+	// A key of the range.
+	Key []byte `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	// Reserved. Must be empty.
+	Keyspace      string `protobuf:"bytes,15,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockRowsRequest) Reset() {
+	*x = UnlockRowsRequest{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockRowsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockRowsRequest) ProtoMessage() {}
+
+func (x *UnlockRowsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockRowsRequest.ProtoReflect.Descriptor instead.
+func (*UnlockRowsRequest) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *UnlockRowsRequest) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *UnlockRowsRequest) GetFirstNumber() uint64 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
+}
+
+func (x *UnlockRowsRequest) GetEndNumber() uint64 {
+	if x != nil {
+		return x.EndNumber
+	}
+	return 0
+}
+
+func (x *UnlockRowsRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *UnlockRowsRequest) GetKeyspace() string {
+	if x != nil {
+		return x.Keyspace
+	}
+	return ""
+}
+
+// The response of Kv.UnlockRows.
+type UnlockRowsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where the next range begins. Absent if no keys of SQL follow.
+	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3,oneof" json:"resume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockRowsResponse) Reset() {
+	*x = UnlockRowsResponse{}
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockRowsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockRowsResponse) ProtoMessage() {}
+
+func (x *UnlockRowsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockRowsResponse.ProtoReflect.Descriptor instead.
+func (*UnlockRowsResponse) Descriptor() ([]byte, []int) {
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *UnlockRowsResponse) GetResume() []byte {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
 // A group of requests on a Batch stream. It does not matter how requests are grouped.
 type BatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4145,7 +5086,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +5098,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[61]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +5111,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{61}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BatchRequest) GetItems() []*BatchItem {
@@ -4211,6 +5152,9 @@ type BatchItem struct {
 	//	*BatchItem_Etcd
 	//	*BatchItem_Stage
 	//	*BatchItem_Resolve
+	//	*BatchItem_LockRows
+	//	*BatchItem_RenewLocks
+	//	*BatchItem_UnlockRows
 	Request       isBatchItem_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4218,7 +5162,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +5174,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[62]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +5187,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{62}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BatchItem) GetId() uint64 {
@@ -4456,6 +5400,33 @@ func (x *BatchItem) GetResolve() *ResolveRequest {
 	return nil
 }
 
+func (x *BatchItem) GetLockRows() *LockRowsRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_LockRows); ok {
+			return x.LockRows
+		}
+	}
+	return nil
+}
+
+func (x *BatchItem) GetRenewLocks() *RenewLocksRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_RenewLocks); ok {
+			return x.RenewLocks
+		}
+	}
+	return nil
+}
+
+func (x *BatchItem) GetUnlockRows() *UnlockRowsRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchItem_UnlockRows); ok {
+			return x.UnlockRows
+		}
+	}
+	return nil
+}
+
 type isBatchItem_Request interface {
 	isBatchItem_Request()
 }
@@ -4565,6 +5536,21 @@ type BatchItem_Resolve struct {
 	Resolve *ResolveRequest `protobuf:"bytes,23,opt,name=resolve,proto3,oneof"`
 }
 
+type BatchItem_LockRows struct {
+	// Calls Kv.LockRows.
+	LockRows *LockRowsRequest `protobuf:"bytes,24,opt,name=lock_rows,json=lockRows,proto3,oneof"`
+}
+
+type BatchItem_RenewLocks struct {
+	// Calls Kv.RenewLocks.
+	RenewLocks *RenewLocksRequest `protobuf:"bytes,25,opt,name=renew_locks,json=renewLocks,proto3,oneof"`
+}
+
+type BatchItem_UnlockRows struct {
+	// Calls Kv.UnlockRows.
+	UnlockRows *UnlockRowsRequest `protobuf:"bytes,26,opt,name=unlock_rows,json=unlockRows,proto3,oneof"`
+}
+
 func (*BatchItem_Get) isBatchItem_Request() {}
 
 func (*BatchItem_Put) isBatchItem_Request() {}
@@ -4607,6 +5593,12 @@ func (*BatchItem_Stage) isBatchItem_Request() {}
 
 func (*BatchItem_Resolve) isBatchItem_Request() {}
 
+func (*BatchItem_LockRows) isBatchItem_Request() {}
+
+func (*BatchItem_RenewLocks) isBatchItem_Request() {}
+
+func (*BatchItem_UnlockRows) isBatchItem_Request() {}
+
 // A request of etcd's API that one node forwards to another.
 type EtcdCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4620,7 +5612,7 @@ type EtcdCommand struct {
 
 func (x *EtcdCommand) Reset() {
 	*x = EtcdCommand{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4632,7 +5624,7 @@ func (x *EtcdCommand) String() string {
 func (*EtcdCommand) ProtoMessage() {}
 
 func (x *EtcdCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[63]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4645,7 +5637,7 @@ func (x *EtcdCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdCommand.ProtoReflect.Descriptor instead.
 func (*EtcdCommand) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{63}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EtcdCommand) GetEncoded() []byte {
@@ -4673,7 +5665,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +5677,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[64]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +5690,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{64}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -4737,6 +5729,9 @@ type BatchResult struct {
 	//	*BatchResult_Etcd
 	//	*BatchResult_Stage
 	//	*BatchResult_Resolve
+	//	*BatchResult_LockRows
+	//	*BatchResult_RenewLocks
+	//	*BatchResult_UnlockRows
 	Result        isBatchResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4744,7 +5739,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4756,7 +5751,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[65]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4769,7 +5764,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{65}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *BatchResult) GetId() uint64 {
@@ -4984,6 +5979,33 @@ func (x *BatchResult) GetResolve() *ResolveResponse {
 	return nil
 }
 
+func (x *BatchResult) GetLockRows() *LockRowsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_LockRows); ok {
+			return x.LockRows
+		}
+	}
+	return nil
+}
+
+func (x *BatchResult) GetRenewLocks() *RenewLocksResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_RenewLocks); ok {
+			return x.RenewLocks
+		}
+	}
+	return nil
+}
+
+func (x *BatchResult) GetUnlockRows() *UnlockRowsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*BatchResult_UnlockRows); ok {
+			return x.UnlockRows
+		}
+	}
+	return nil
+}
+
 type isBatchResult_Result interface {
 	isBatchResult_Result()
 }
@@ -5098,6 +6120,21 @@ type BatchResult_Resolve struct {
 	Resolve *ResolveResponse `protobuf:"bytes,23,opt,name=resolve,proto3,oneof"`
 }
 
+type BatchResult_LockRows struct {
+	// The response of Kv.LockRows.
+	LockRows *LockRowsResponse `protobuf:"bytes,24,opt,name=lock_rows,json=lockRows,proto3,oneof"`
+}
+
+type BatchResult_RenewLocks struct {
+	// The response of Kv.RenewLocks.
+	RenewLocks *RenewLocksResponse `protobuf:"bytes,25,opt,name=renew_locks,json=renewLocks,proto3,oneof"`
+}
+
+type BatchResult_UnlockRows struct {
+	// The response of Kv.UnlockRows.
+	UnlockRows *UnlockRowsResponse `protobuf:"bytes,26,opt,name=unlock_rows,json=unlockRows,proto3,oneof"`
+}
+
 func (*BatchResult_Error) isBatchResult_Result() {}
 
 func (*BatchResult_Get) isBatchResult_Result() {}
@@ -5142,6 +6179,12 @@ func (*BatchResult_Stage) isBatchResult_Result() {}
 
 func (*BatchResult_Resolve) isBatchResult_Result() {}
 
+func (*BatchResult_LockRows) isBatchResult_Result() {}
+
+func (*BatchResult_RenewLocks) isBatchResult_Result() {}
+
+func (*BatchResult_UnlockRows) isBatchResult_Result() {}
+
 // Why a call failed. The field that is set in `kind` names the reason, and its message has the details. The comment of
 // each field begins with the gRPC status code that a unary call returns.
 type ErrorDetail struct {
@@ -5178,14 +6221,17 @@ type ErrorDetail struct {
 	Locked *Locked `protobuf:"bytes,20,opt,name=locked,proto3" json:"locked,omitempty"`
 	// RESOURCE_EXHAUSTED. Nothing was done. This owner is open, and has staged a lock that is in the way: retry once its
 	// record has changed. `kind` is `busy` then, so that clients which do not know this field retry.
-	LockedBy      *LockOwner `protobuf:"bytes,21,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
+	LockedBy *LockOwner `protobuf:"bytes,21,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
+	// RESOURCE_EXHAUSTED. Nothing was done. Another session has a row lock on this key, which the request needs in this
+	// mode: queue for it with Kv.LockRows. `kind` is `busy` then, so that clients which do not know this field retry.
+	RowLocked     *KeyToLock `protobuf:"bytes,22,opt,name=row_locked,json=rowLocked,proto3" json:"row_locked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5197,7 +6243,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[66]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +6256,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{66}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ErrorDetail) GetMessage() string {
@@ -5399,6 +6445,13 @@ func (x *ErrorDetail) GetLockedBy() *LockOwner {
 	return nil
 }
 
+func (x *ErrorDetail) GetRowLocked() *KeyToLock {
+	if x != nil {
+		return x.RowLocked
+	}
+	return nil
+}
+
 type isErrorDetail_Kind interface {
 	isErrorDetail_Kind()
 }
@@ -5534,7 +6587,7 @@ type Locked struct {
 
 func (x *Locked) Reset() {
 	*x = Locked{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +6599,7 @@ func (x *Locked) String() string {
 func (*Locked) ProtoMessage() {}
 
 func (x *Locked) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[67]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +6612,7 @@ func (x *Locked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locked.ProtoReflect.Descriptor instead.
 func (*Locked) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{67}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Locked) GetKey() []byte {
@@ -5594,7 +6647,7 @@ type SpansRanges struct {
 
 func (x *SpansRanges) Reset() {
 	*x = SpansRanges{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +6659,7 @@ func (x *SpansRanges) String() string {
 func (*SpansRanges) ProtoMessage() {}
 
 func (x *SpansRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[68]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +6672,7 @@ func (x *SpansRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansRanges.ProtoReflect.Descriptor instead.
 func (*SpansRanges) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{68}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SpansRanges) GetBoundary() []byte {
@@ -5644,7 +6697,7 @@ type Denied struct {
 
 func (x *Denied) Reset() {
 	*x = Denied{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +6709,7 @@ func (x *Denied) String() string {
 func (*Denied) ProtoMessage() {}
 
 func (x *Denied) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[69]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +6722,7 @@ func (x *Denied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denied.ProtoReflect.Descriptor instead.
 func (*Denied) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{69}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Denied) GetCaller() string {
@@ -5706,7 +6759,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +6771,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[70]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +6784,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{70}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *NotLeader) GetLeaderNode() uint64 {
@@ -5757,7 +6810,7 @@ type NoLeader struct {
 
 func (x *NoLeader) Reset() {
 	*x = NoLeader{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +6822,7 @@ func (x *NoLeader) String() string {
 func (*NoLeader) ProtoMessage() {}
 
 func (x *NoLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[71]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +6835,7 @@ func (x *NoLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoLeader.ProtoReflect.Descriptor instead.
 func (*NoLeader) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{71}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{81}
 }
 
 // The cluster is busy.
@@ -5796,7 +6849,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +6861,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[72]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6874,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{72}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Busy) GetRetryAfterMillis() uint64 {
@@ -5840,7 +6893,7 @@ type Invalid struct {
 
 func (x *Invalid) Reset() {
 	*x = Invalid{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5852,7 +6905,7 @@ func (x *Invalid) String() string {
 func (*Invalid) ProtoMessage() {}
 
 func (x *Invalid) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[73]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5865,7 +6918,7 @@ func (x *Invalid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalid.ProtoReflect.Descriptor instead.
 func (*Invalid) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{73}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{83}
 }
 
 // The request exceeds a limit.
@@ -5883,7 +6936,7 @@ type TooLarge struct {
 
 func (x *TooLarge) Reset() {
 	*x = TooLarge{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +6948,7 @@ func (x *TooLarge) String() string {
 func (*TooLarge) ProtoMessage() {}
 
 func (x *TooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[74]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +6961,7 @@ func (x *TooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooLarge.ProtoReflect.Descriptor instead.
 func (*TooLarge) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{74}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *TooLarge) GetWhat() string {
@@ -5943,7 +6996,7 @@ type TooOld struct {
 
 func (x *TooOld) Reset() {
 	*x = TooOld{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +7008,7 @@ func (x *TooOld) String() string {
 func (*TooOld) ProtoMessage() {}
 
 func (x *TooOld) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[75]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +7021,7 @@ func (x *TooOld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooOld.ProtoReflect.Descriptor instead.
 func (*TooOld) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{75}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TooOld) GetOldest() uint64 {
@@ -5989,7 +7042,7 @@ type InTheFuture struct {
 
 func (x *InTheFuture) Reset() {
 	*x = InTheFuture{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6001,7 +7054,7 @@ func (x *InTheFuture) String() string {
 func (*InTheFuture) ProtoMessage() {}
 
 func (x *InTheFuture) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[76]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6014,7 +7067,7 @@ func (x *InTheFuture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InTheFuture.ProtoReflect.Descriptor instead.
 func (*InTheFuture) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{76}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *InTheFuture) GetLatest() uint64 {
@@ -6033,7 +7086,7 @@ type TooStale struct {
 
 func (x *TooStale) Reset() {
 	*x = TooStale{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +7098,7 @@ func (x *TooStale) String() string {
 func (*TooStale) ProtoMessage() {}
 
 func (x *TooStale) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[77]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +7111,7 @@ func (x *TooStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TooStale.ProtoReflect.Descriptor instead.
 func (*TooStale) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{77}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{87}
 }
 
 // A majority of the voters is low on disk space.
@@ -6072,7 +7125,7 @@ type DiskReserve struct {
 
 func (x *DiskReserve) Reset() {
 	*x = DiskReserve{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +7137,7 @@ func (x *DiskReserve) String() string {
 func (*DiskReserve) ProtoMessage() {}
 
 func (x *DiskReserve) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[78]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +7150,7 @@ func (x *DiskReserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReserve.ProtoReflect.Descriptor instead.
 func (*DiskReserve) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{78}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DiskReserve) GetNodes() []uint64 {
@@ -6116,7 +7169,7 @@ type SessionExpired struct {
 
 func (x *SessionExpired) Reset() {
 	*x = SessionExpired{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +7181,7 @@ func (x *SessionExpired) String() string {
 func (*SessionExpired) ProtoMessage() {}
 
 func (x *SessionExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[79]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +7194,7 @@ func (x *SessionExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionExpired.ProtoReflect.Descriptor instead.
 func (*SessionExpired) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{79}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{89}
 }
 
 // The client has acknowledged the write, and its record is gone.
@@ -6153,7 +7206,7 @@ type AlreadyAcknowledged struct {
 
 func (x *AlreadyAcknowledged) Reset() {
 	*x = AlreadyAcknowledged{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6165,7 +7218,7 @@ func (x *AlreadyAcknowledged) String() string {
 func (*AlreadyAcknowledged) ProtoMessage() {}
 
 func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[80]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6178,7 +7231,7 @@ func (x *AlreadyAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyAcknowledged.ProtoReflect.Descriptor instead.
 func (*AlreadyAcknowledged) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{80}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{90}
 }
 
 // The deadline has expired. A write may still take effect.
@@ -6190,7 +7243,7 @@ type DeadlineExceeded struct {
 
 func (x *DeadlineExceeded) Reset() {
 	*x = DeadlineExceeded{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6202,7 +7255,7 @@ func (x *DeadlineExceeded) String() string {
 func (*DeadlineExceeded) ProtoMessage() {}
 
 func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[81]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6215,7 +7268,7 @@ func (x *DeadlineExceeded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadlineExceeded.ProtoReflect.Descriptor instead.
 func (*DeadlineExceeded) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{81}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{91}
 }
 
 // The write may have taken effect or may still do so. Settle returns its outcome.
@@ -6227,7 +7280,7 @@ type OutcomeUnknown struct {
 
 func (x *OutcomeUnknown) Reset() {
 	*x = OutcomeUnknown{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6239,7 +7292,7 @@ func (x *OutcomeUnknown) String() string {
 func (*OutcomeUnknown) ProtoMessage() {}
 
 func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[82]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6252,7 +7305,7 @@ func (x *OutcomeUnknown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeUnknown.ProtoReflect.Descriptor instead.
 func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{82}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{92}
 }
 
 // The node is not a member of the cluster that the client expects.
@@ -6266,7 +7319,7 @@ type WrongCluster struct {
 
 func (x *WrongCluster) Reset() {
 	*x = WrongCluster{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6278,7 +7331,7 @@ func (x *WrongCluster) String() string {
 func (*WrongCluster) ProtoMessage() {}
 
 func (x *WrongCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[83]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6291,7 +7344,7 @@ func (x *WrongCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongCluster.ProtoReflect.Descriptor instead.
 func (*WrongCluster) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{83}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WrongCluster) GetClusterId() string {
@@ -6310,7 +7363,7 @@ type GivenUp struct {
 
 func (x *GivenUp) Reset() {
 	*x = GivenUp{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +7375,7 @@ func (x *GivenUp) String() string {
 func (*GivenUp) ProtoMessage() {}
 
 func (x *GivenUp) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[84]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +7388,7 @@ func (x *GivenUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenUp.ProtoReflect.Descriptor instead.
 func (*GivenUp) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{84}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{94}
 }
 
 // Some members run a version that does not know the call.
@@ -6351,7 +7404,7 @@ type NeedsUpgrade struct {
 
 func (x *NeedsUpgrade) Reset() {
 	*x = NeedsUpgrade{}
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +7416,7 @@ func (x *NeedsUpgrade) String() string {
 func (*NeedsUpgrade) ProtoMessage() {}
 
 func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_kvcluster_v1_kv_proto_msgTypes[85]
+	mi := &file_kvcluster_v1_kv_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +7429,7 @@ func (x *NeedsUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NeedsUpgrade.ProtoReflect.Descriptor instead.
 func (*NeedsUpgrade) Descriptor() ([]byte, []int) {
-	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{85}
+	return file_kvcluster_v1_kv_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *NeedsUpgrade) GetNeeded() uint32 {
@@ -6408,14 +7461,15 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12-\n" +
 	"\x12acknowledged_below\x18\x03 \x01(\x04R\x11acknowledgedBelow\x12\x14\n" +
-	"\x05retry\x18\x04 \x01(\bR\x05retry\"\xd6\x01\n" +
+	"\x05retry\x18\x04 \x01(\bR\x05retry\"\x80\x02\n" +
 	"\tCondition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n" +
 	"\x06exists\x18\x02 \x01(\bH\x00R\x06exists\x12\x16\n" +
 	"\x05value\x18\x03 \x01(\fH\x00R\x05value\x12\x1a\n" +
 	"\aversion\x18\x04 \x01(\x04H\x00R\aversion\x127\n" +
 	"\tunchanged\x18\x05 \x01(\v2\x17.kvcluster.v1.UnchangedH\x00R\tunchanged\x12(\n" +
-	"\x0fbarrier_at_most\x18\x06 \x01(\x04H\x00R\rbarrierAtMostB\x06\n" +
+	"\x0fbarrier_at_most\x18\x06 \x01(\x04H\x00R\rbarrierAtMost\x12(\n" +
+	"\x04held\x18\a \x01(\v2\x12.kvcluster.v1.HeldH\x00R\x04heldB\x06\n" +
 	"\x04test\"@\n" +
 	"\tUnchanged\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x04R\x05since\x12\x15\n" +
@@ -6631,7 +7685,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x14RaiseBarrierResponse\";\n" +
 	"\tLockOwner\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x16\n" +
-	"\x06opened\x18\x02 \x01(\x04R\x06opened\"\xdf\x02\n" +
+	"\x06opened\x18\x02 \x01(\x04R\x06opened\"\x8d\x03\n" +
 	"\tStagedKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x123\n" +
 	"\x05check\x18\x02 \x01(\x0e2\x1d.kvcluster.v1.StagedKey.CheckR\x05check\x126\n" +
@@ -6642,18 +7696,20 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"CHECK_NONE\x10\x00\x12\x13\n" +
 	"\x0fCHECK_UNCHANGED\x10\x01\x12\x10\n" +
 	"\fCHECK_EXISTS\x10\x02\x12\x10\n" +
-	"\fCHECK_ABSENT\x10\x03\"k\n" +
+	"\fCHECK_ABSENT\x10\x03\"\x98\x01\n" +
 	"\x06Intent\x12\x16\n" +
 	"\x12INTENT_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10INTENT_KEY_SHARE\x10\x01\x12\x10\n" +
 	"\fINTENT_SHARE\x10\x02\x12\x0e\n" +
 	"\n" +
 	"INTENT_PUT\x10\x03\x12\x11\n" +
-	"\rINTENT_DELETE\x10\x04\"4\n" +
+	"\rINTENT_DELETE\x10\x04\x12\x18\n" +
+	"\x14INTENT_NO_KEY_UPDATE\x10\x05\x12\x11\n" +
+	"\rINTENT_UPDATE\x10\x06\"4\n" +
 	"\n" +
 	"StagedSpan\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\fR\x03end\"\x87\x02\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\"\xb2\x02\n" +
 	"\fStageRequest\x12-\n" +
 	"\x05owner\x18\x01 \x01(\v2\x17.kvcluster.v1.LockOwnerR\x05owner\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x14\n" +
@@ -6661,8 +7717,11 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\vfrees_space\x18\x04 \x01(\bR\n" +
 	"freesSpace\x12+\n" +
 	"\x04keys\x18\x05 \x03(\v2\x17.kvcluster.v1.StagedKeyR\x04keys\x12.\n" +
-	"\x05spans\x18\x06 \x03(\v2\x18.kvcluster.v1.StagedSpanR\x05spans\x12\x1a\n" +
-	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"x\n" +
+	"\x05spans\x18\x06 \x03(\v2\x18.kvcluster.v1.StagedSpanR\x05spans\x12\x1d\n" +
+	"\asession\x18\a \x01(\x06H\x00R\asession\x88\x01\x01\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspaceB\n" +
+	"\n" +
+	"\b_session\"x\n" +
 	"\rStageResponse\x12\x1c\n" +
 	"\ttimestamp\x18\x01 \x01(\x04R\ttimestamp\x12!\n" +
 	"\fhas_conflict\x18\x02 \x01(\bR\vhasConflict\x12\x1b\n" +
@@ -6675,10 +7734,73 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"9\n" +
 	"\x0fResolveResponse\x12\x1b\n" +
 	"\x06resume\x18\x01 \x01(\fH\x00R\x06resume\x88\x01\x01B\t\n" +
+	"\a_resume\"I\n" +
+	"\tKeyToLock\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12*\n" +
+	"\x04mode\x18\x02 \x01(\x0e2\x16.kvcluster.v1.LockModeR\x04mode\"\x8a\x04\n" +
+	"\x0fLockRowsRequest\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x06R\asession\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12+\n" +
+	"\x04keys\x18\x03 \x03(\v2\x17.kvcluster.v1.KeyToLockR\x04keys\x12C\n" +
+	"\tif_locked\x18\x04 \x01(\x0e2&.kvcluster.v1.LockRowsRequest.IfLockedR\bifLocked\x12\x1f\n" +
+	"\vwait_millis\x18\x05 \x01(\rR\n" +
+	"waitMillis\x12\x12\n" +
+	"\x04most\x18\x06 \x01(\rR\x04most\x129\n" +
+	"\x05takes\x18\a \x01(\x0e2#.kvcluster.v1.LockRowsRequest.TakesR\x05takes\x12\x14\n" +
+	"\x05since\x18\b \x01(\x04R\x05since\x12\x18\n" +
+	"\adurable\x18\t \x01(\bR\adurable\x12\x12\n" +
+	"\x04fair\x18\n" +
+	" \x01(\bR\x04fair\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"F\n" +
+	"\bIfLocked\x12\x12\n" +
+	"\x0eIF_LOCKED_WAIT\x10\x00\x12\x12\n" +
+	"\x0eIF_LOCKED_SKIP\x10\x01\x12\x12\n" +
+	"\x0eIF_LOCKED_STOP\x10\x02\";\n" +
+	"\x05Takes\x12\r\n" +
+	"\tTAKES_ALL\x10\x00\x12\x11\n" +
+	"\rTAKES_PRESENT\x10\x01\x12\x10\n" +
+	"\fTAKES_ABSENT\x10\x02\"o\n" +
+	"\tLockedRow\x12\x19\n" +
+	"\x05grant\x18\x01 \x01(\x06H\x00R\x05grant\x88\x01\x01\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x19\n" +
+	"\x05value\x18\x03 \x01(\fH\x01R\x05value\x88\x01\x01B\b\n" +
+	"\x06_grantB\b\n" +
+	"\x06_value\"\xb4\x01\n" +
+	"\x10LockRowsResponse\x12+\n" +
+	"\x04rows\x18\x01 \x03(\v2\x17.kvcluster.v1.LockedRowR\x04rows\x12\x1a\n" +
+	"\bblockers\x18\x02 \x03(\x06R\bblockers\x12\x1c\n" +
+	"\ttimestamp\x18\x03 \x01(\x04R\ttimestamp\x12\x18\n" +
+	"\abarrier\x18\x04 \x01(\x04R\abarrier\x12\x1f\n" +
+	"\vonly_behind\x18\x05 \x01(\bR\n" +
+	"onlyBehind\"^\n" +
+	"\x04Held\x12\x14\n" +
+	"\x05grant\x18\x01 \x01(\x06R\x05grant\x12*\n" +
+	"\x04mode\x18\x02 \x01(\x0e2\x16.kvcluster.v1.LockModeR\x04mode\x12\x14\n" +
+	"\x05stays\x18\x03 \x01(\bR\x05stays\"5\n" +
+	"\vGrantedLock\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
+	"\x05grant\x18\x02 \x01(\x06R\x05grant\"`\n" +
+	"\x11RenewLocksRequest\x12/\n" +
+	"\x05locks\x18\x01 \x03(\v2\x19.kvcluster.v1.GrantedLockR\x05locks\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"\x9d\x01\n" +
+	"\x12RenewLocksResponse\x12D\n" +
+	"\brenewals\x18\x01 \x03(\x0e2(.kvcluster.v1.RenewLocksResponse.RenewalR\brenewals\"A\n" +
+	"\aRenewal\x12\x10\n" +
+	"\fRENEWAL_LOST\x10\x00\x12\x10\n" +
+	"\fRENEWAL_HELD\x10\x01\x12\x12\n" +
+	"\x0eRENEWAL_WANTED\x10\x02\"\x9d\x01\n" +
+	"\x11UnlockRowsRequest\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x06R\asession\x12!\n" +
+	"\ffirst_number\x18\x02 \x01(\x04R\vfirstNumber\x12\x1d\n" +
+	"\n" +
+	"end_number\x18\x03 \x01(\x04R\tendNumber\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\fR\x03key\x12\x1a\n" +
+	"\bkeyspace\x18\x0f \x01(\tR\bkeyspace\"<\n" +
+	"\x12UnlockRowsResponse\x12\x1b\n" +
+	"\x06resume\x18\x01 \x01(\fH\x00R\x06resume\x88\x01\x01B\t\n" +
 	"\a_resume\"=\n" +
 	"\fBatchRequest\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xb7\n" +
-	"\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.kvcluster.v1.BatchItemR\x05items\"\xfd\v\n" +
 	"\tBatchItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x0fdeadline_millis\x18\x02 \x01(\rR\x0edeadlineMillis\x12,\n" +
@@ -6704,14 +7826,18 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\rraise_barrier\x18\x14 \x01(\v2!.kvcluster.v1.RaiseBarrierRequestH\x00R\fraiseBarrier\x12/\n" +
 	"\x04etcd\x18\x15 \x01(\v2\x19.kvcluster.v1.EtcdCommandH\x00R\x04etcd\x122\n" +
 	"\x05stage\x18\x16 \x01(\v2\x1a.kvcluster.v1.StageRequestH\x00R\x05stage\x128\n" +
-	"\aresolve\x18\x17 \x01(\v2\x1c.kvcluster.v1.ResolveRequestH\x00R\aresolveB\t\n" +
+	"\aresolve\x18\x17 \x01(\v2\x1c.kvcluster.v1.ResolveRequestH\x00R\aresolve\x12<\n" +
+	"\tlock_rows\x18\x18 \x01(\v2\x1d.kvcluster.v1.LockRowsRequestH\x00R\blockRows\x12B\n" +
+	"\vrenew_locks\x18\x19 \x01(\v2\x1f.kvcluster.v1.RenewLocksRequestH\x00R\n" +
+	"renewLocks\x12B\n" +
+	"\vunlock_rows\x18\x1a \x01(\v2\x1f.kvcluster.v1.UnlockRowsRequestH\x00R\n" +
+	"unlockRowsB\t\n" +
 	"\arequest\"K\n" +
 	"\vEtcdCommand\x12\x18\n" +
 	"\aencoded\x18\x01 \x01(\fR\aencoded\x12\"\n" +
 	"\ris_keep_alive\x18\x02 \x01(\bR\visKeepAlive\"D\n" +
 	"\rBatchResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\xbb\n" +
-	"\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.kvcluster.v1.BatchResultR\aresults\"\x84\f\n" +
 	"\vBatchResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05error\x18\x02 \x01(\v2\x19.kvcluster.v1.ErrorDetailH\x00R\x05error\x12-\n" +
@@ -6737,8 +7863,14 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\rraise_barrier\x18\x14 \x01(\v2\".kvcluster.v1.RaiseBarrierResponseH\x00R\fraiseBarrier\x12\x14\n" +
 	"\x04etcd\x18\x15 \x01(\fH\x00R\x04etcd\x123\n" +
 	"\x05stage\x18\x16 \x01(\v2\x1b.kvcluster.v1.StageResponseH\x00R\x05stage\x129\n" +
-	"\aresolve\x18\x17 \x01(\v2\x1d.kvcluster.v1.ResolveResponseH\x00R\aresolveB\b\n" +
-	"\x06result\"\xe0\t\n" +
+	"\aresolve\x18\x17 \x01(\v2\x1d.kvcluster.v1.ResolveResponseH\x00R\aresolve\x12=\n" +
+	"\tlock_rows\x18\x18 \x01(\v2\x1e.kvcluster.v1.LockRowsResponseH\x00R\blockRows\x12C\n" +
+	"\vrenew_locks\x18\x19 \x01(\v2 .kvcluster.v1.RenewLocksResponseH\x00R\n" +
+	"renewLocks\x12C\n" +
+	"\vunlock_rows\x18\x1a \x01(\v2 .kvcluster.v1.UnlockRowsResponseH\x00R\n" +
+	"unlockRowsB\b\n" +
+	"\x06result\"\x98\n" +
+	"\n" +
 	"\vErrorDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
 	"\n" +
@@ -6762,7 +7894,9 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\x06denied\x18\x12 \x01(\v2\x14.kvcluster.v1.DeniedR\x06denied\x12<\n" +
 	"\fspans_ranges\x18\x13 \x01(\v2\x19.kvcluster.v1.SpansRangesR\vspansRanges\x12,\n" +
 	"\x06locked\x18\x14 \x01(\v2\x14.kvcluster.v1.LockedR\x06locked\x124\n" +
-	"\tlocked_by\x18\x15 \x01(\v2\x17.kvcluster.v1.LockOwnerR\blockedByB\x06\n" +
+	"\tlocked_by\x18\x15 \x01(\v2\x17.kvcluster.v1.LockOwnerR\blockedBy\x126\n" +
+	"\n" +
+	"row_locked\x18\x16 \x01(\v2\x17.kvcluster.v1.KeyToLockR\trowLockedB\x06\n" +
 	"\x04kind\"Q\n" +
 	"\x06Locked\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -6806,7 +7940,13 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\aGivenUp\"@\n" +
 	"\fNeedsUpgrade\x12\x16\n" +
 	"\x06needed\x18\x01 \x01(\rR\x06needed\x12\x18\n" +
-	"\apresent\x18\x02 \x01(\rR\apresent2\xd5\f\n" +
+	"\apresent\x18\x02 \x01(\rR\apresent*\x86\x01\n" +
+	"\bLockMode\x12\x19\n" +
+	"\x15LOCK_MODE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13LOCK_MODE_KEY_SHARE\x10\x01\x12\x13\n" +
+	"\x0fLOCK_MODE_SHARE\x10\x02\x12\x1b\n" +
+	"\x17LOCK_MODE_NO_KEY_UPDATE\x10\x03\x12\x14\n" +
+	"\x10LOCK_MODE_UPDATE\x10\x042\xc2\x0e\n" +
 	"\x02Kv\x12:\n" +
 	"\x03Get\x12\x18.kvcluster.v1.GetRequest\x1a\x19.kvcluster.v1.GetResponse\x12:\n" +
 	"\x03Put\x12\x18.kvcluster.v1.PutRequest\x1a\x19.kvcluster.v1.PutResponse\x12[\n" +
@@ -6828,7 +7968,12 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\vReleaseHold\x12 .kvcluster.v1.ReleaseHoldRequest\x1a!.kvcluster.v1.ReleaseHoldResponse\x12U\n" +
 	"\fRaiseBarrier\x12!.kvcluster.v1.RaiseBarrierRequest\x1a\".kvcluster.v1.RaiseBarrierResponse\x12@\n" +
 	"\x05Stage\x12\x1a.kvcluster.v1.StageRequest\x1a\x1b.kvcluster.v1.StageResponse\x12F\n" +
-	"\aResolve\x12\x1c.kvcluster.v1.ResolveRequest\x1a\x1d.kvcluster.v1.ResolveResponse\x12D\n" +
+	"\aResolve\x12\x1c.kvcluster.v1.ResolveRequest\x1a\x1d.kvcluster.v1.ResolveResponse\x12I\n" +
+	"\bLockRows\x12\x1d.kvcluster.v1.LockRowsRequest\x1a\x1e.kvcluster.v1.LockRowsResponse\x12O\n" +
+	"\n" +
+	"RenewLocks\x12\x1f.kvcluster.v1.RenewLocksRequest\x1a .kvcluster.v1.RenewLocksResponse\x12O\n" +
+	"\n" +
+	"UnlockRows\x12\x1f.kvcluster.v1.UnlockRowsRequest\x1a .kvcluster.v1.UnlockRowsResponse\x12D\n" +
 	"\x05Batch\x12\x1a.kvcluster.v1.BatchRequest\x1a\x1b.kvcluster.v1.BatchResponse(\x010\x01b\x06proto3"
 
 var (
@@ -6843,247 +7988,283 @@ func file_kvcluster_v1_kv_proto_rawDescGZIP() []byte {
 	return file_kvcluster_v1_kv_proto_rawDescData
 }
 
-var file_kvcluster_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_kvcluster_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_kvcluster_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_kvcluster_v1_kv_proto_goTypes = []any{
-	(StagedKey_Check)(0),           // 0: kvcluster.v1.StagedKey.Check
-	(StagedKey_Intent)(0),          // 1: kvcluster.v1.StagedKey.Intent
-	(*Consistency)(nil),            // 2: kvcluster.v1.Consistency
-	(*Linearizable)(nil),           // 3: kvcluster.v1.Linearizable
-	(*Attempt)(nil),                // 4: kvcluster.v1.Attempt
-	(*Condition)(nil),              // 5: kvcluster.v1.Condition
-	(*Unchanged)(nil),              // 6: kvcluster.v1.Unchanged
-	(*Priority)(nil),               // 7: kvcluster.v1.Priority
-	(*Conflict)(nil),               // 8: kvcluster.v1.Conflict
-	(*VersionedValue)(nil),         // 9: kvcluster.v1.VersionedValue
-	(*ConditionFailure)(nil),       // 10: kvcluster.v1.ConditionFailure
-	(*GetRequest)(nil),             // 11: kvcluster.v1.GetRequest
-	(*GetResponse)(nil),            // 12: kvcluster.v1.GetResponse
-	(*PutRequest)(nil),             // 13: kvcluster.v1.PutRequest
-	(*PutResponse)(nil),            // 14: kvcluster.v1.PutResponse
-	(*ConditionalPutRequest)(nil),  // 15: kvcluster.v1.ConditionalPutRequest
-	(*ConditionalPutResponse)(nil), // 16: kvcluster.v1.ConditionalPutResponse
-	(*DeleteRequest)(nil),          // 17: kvcluster.v1.DeleteRequest
-	(*DeleteResponse)(nil),         // 18: kvcluster.v1.DeleteResponse
-	(*DeleteRangeRequest)(nil),     // 19: kvcluster.v1.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),    // 20: kvcluster.v1.DeleteRangeResponse
-	(*ScanRequest)(nil),            // 21: kvcluster.v1.ScanRequest
-	(*Row)(nil),                    // 22: kvcluster.v1.Row
-	(*ScanResponse)(nil),           // 23: kvcluster.v1.ScanResponse
-	(*Operation)(nil),              // 24: kvcluster.v1.Operation
-	(*PutOperation)(nil),           // 25: kvcluster.v1.PutOperation
-	(*PutWithTtlOperation)(nil),    // 26: kvcluster.v1.PutWithTtlOperation
-	(*DeleteOperation)(nil),        // 27: kvcluster.v1.DeleteOperation
-	(*DeleteRangeOperation)(nil),   // 28: kvcluster.v1.DeleteRangeOperation
-	(*WriteRequest)(nil),           // 29: kvcluster.v1.WriteRequest
-	(*WriteResponse)(nil),          // 30: kvcluster.v1.WriteResponse
-	(*BeginRequest)(nil),           // 31: kvcluster.v1.BeginRequest
-	(*BeginResponse)(nil),          // 32: kvcluster.v1.BeginResponse
-	(*ClaimRequest)(nil),           // 33: kvcluster.v1.ClaimRequest
-	(*ClaimResponse)(nil),          // 34: kvcluster.v1.ClaimResponse
-	(*ReleaseClaimsRequest)(nil),   // 35: kvcluster.v1.ReleaseClaimsRequest
-	(*ReleaseClaimsResponse)(nil),  // 36: kvcluster.v1.ReleaseClaimsResponse
-	(*WatchRequest)(nil),           // 37: kvcluster.v1.WatchRequest
-	(*WatchResponse)(nil),          // 38: kvcluster.v1.WatchResponse
-	(*Event)(nil),                  // 39: kvcluster.v1.Event
-	(*ChangesRequest)(nil),         // 40: kvcluster.v1.ChangesRequest
-	(*ChangesResponse)(nil),        // 41: kvcluster.v1.ChangesResponse
-	(*KeepAliveRequest)(nil),       // 42: kvcluster.v1.KeepAliveRequest
-	(*KeepAliveResponse)(nil),      // 43: kvcluster.v1.KeepAliveResponse
-	(*OpenSessionRequest)(nil),     // 44: kvcluster.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 45: kvcluster.v1.OpenSessionResponse
-	(*SettleRequest)(nil),          // 46: kvcluster.v1.SettleRequest
-	(*SettleResponse)(nil),         // 47: kvcluster.v1.SettleResponse
-	(*CloseSessionRequest)(nil),    // 48: kvcluster.v1.CloseSessionRequest
-	(*CloseSessionResponse)(nil),   // 49: kvcluster.v1.CloseSessionResponse
-	(*HoldRequest)(nil),            // 50: kvcluster.v1.HoldRequest
-	(*HoldResponse)(nil),           // 51: kvcluster.v1.HoldResponse
-	(*ReleaseHoldRequest)(nil),     // 52: kvcluster.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),    // 53: kvcluster.v1.ReleaseHoldResponse
-	(*RaiseBarrierRequest)(nil),    // 54: kvcluster.v1.RaiseBarrierRequest
-	(*RaiseBarrierResponse)(nil),   // 55: kvcluster.v1.RaiseBarrierResponse
-	(*LockOwner)(nil),              // 56: kvcluster.v1.LockOwner
-	(*StagedKey)(nil),              // 57: kvcluster.v1.StagedKey
-	(*StagedSpan)(nil),             // 58: kvcluster.v1.StagedSpan
-	(*StageRequest)(nil),           // 59: kvcluster.v1.StageRequest
-	(*StageResponse)(nil),          // 60: kvcluster.v1.StageResponse
-	(*ResolveRequest)(nil),         // 61: kvcluster.v1.ResolveRequest
-	(*ResolveResponse)(nil),        // 62: kvcluster.v1.ResolveResponse
-	(*BatchRequest)(nil),           // 63: kvcluster.v1.BatchRequest
-	(*BatchItem)(nil),              // 64: kvcluster.v1.BatchItem
-	(*EtcdCommand)(nil),            // 65: kvcluster.v1.EtcdCommand
-	(*BatchResponse)(nil),          // 66: kvcluster.v1.BatchResponse
-	(*BatchResult)(nil),            // 67: kvcluster.v1.BatchResult
-	(*ErrorDetail)(nil),            // 68: kvcluster.v1.ErrorDetail
-	(*Locked)(nil),                 // 69: kvcluster.v1.Locked
-	(*SpansRanges)(nil),            // 70: kvcluster.v1.SpansRanges
-	(*Denied)(nil),                 // 71: kvcluster.v1.Denied
-	(*NotLeader)(nil),              // 72: kvcluster.v1.NotLeader
-	(*NoLeader)(nil),               // 73: kvcluster.v1.NoLeader
-	(*Busy)(nil),                   // 74: kvcluster.v1.Busy
-	(*Invalid)(nil),                // 75: kvcluster.v1.Invalid
-	(*TooLarge)(nil),               // 76: kvcluster.v1.TooLarge
-	(*TooOld)(nil),                 // 77: kvcluster.v1.TooOld
-	(*InTheFuture)(nil),            // 78: kvcluster.v1.InTheFuture
-	(*TooStale)(nil),               // 79: kvcluster.v1.TooStale
-	(*DiskReserve)(nil),            // 80: kvcluster.v1.DiskReserve
-	(*SessionExpired)(nil),         // 81: kvcluster.v1.SessionExpired
-	(*AlreadyAcknowledged)(nil),    // 82: kvcluster.v1.AlreadyAcknowledged
-	(*DeadlineExceeded)(nil),       // 83: kvcluster.v1.DeadlineExceeded
-	(*OutcomeUnknown)(nil),         // 84: kvcluster.v1.OutcomeUnknown
-	(*WrongCluster)(nil),           // 85: kvcluster.v1.WrongCluster
-	(*GivenUp)(nil),                // 86: kvcluster.v1.GivenUp
-	(*NeedsUpgrade)(nil),           // 87: kvcluster.v1.NeedsUpgrade
+	(LockMode)(0),                   // 0: kvcluster.v1.LockMode
+	(StagedKey_Check)(0),            // 1: kvcluster.v1.StagedKey.Check
+	(StagedKey_Intent)(0),           // 2: kvcluster.v1.StagedKey.Intent
+	(LockRowsRequest_IfLocked)(0),   // 3: kvcluster.v1.LockRowsRequest.IfLocked
+	(LockRowsRequest_Takes)(0),      // 4: kvcluster.v1.LockRowsRequest.Takes
+	(RenewLocksResponse_Renewal)(0), // 5: kvcluster.v1.RenewLocksResponse.Renewal
+	(*Consistency)(nil),             // 6: kvcluster.v1.Consistency
+	(*Linearizable)(nil),            // 7: kvcluster.v1.Linearizable
+	(*Attempt)(nil),                 // 8: kvcluster.v1.Attempt
+	(*Condition)(nil),               // 9: kvcluster.v1.Condition
+	(*Unchanged)(nil),               // 10: kvcluster.v1.Unchanged
+	(*Priority)(nil),                // 11: kvcluster.v1.Priority
+	(*Conflict)(nil),                // 12: kvcluster.v1.Conflict
+	(*VersionedValue)(nil),          // 13: kvcluster.v1.VersionedValue
+	(*ConditionFailure)(nil),        // 14: kvcluster.v1.ConditionFailure
+	(*GetRequest)(nil),              // 15: kvcluster.v1.GetRequest
+	(*GetResponse)(nil),             // 16: kvcluster.v1.GetResponse
+	(*PutRequest)(nil),              // 17: kvcluster.v1.PutRequest
+	(*PutResponse)(nil),             // 18: kvcluster.v1.PutResponse
+	(*ConditionalPutRequest)(nil),   // 19: kvcluster.v1.ConditionalPutRequest
+	(*ConditionalPutResponse)(nil),  // 20: kvcluster.v1.ConditionalPutResponse
+	(*DeleteRequest)(nil),           // 21: kvcluster.v1.DeleteRequest
+	(*DeleteResponse)(nil),          // 22: kvcluster.v1.DeleteResponse
+	(*DeleteRangeRequest)(nil),      // 23: kvcluster.v1.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),     // 24: kvcluster.v1.DeleteRangeResponse
+	(*ScanRequest)(nil),             // 25: kvcluster.v1.ScanRequest
+	(*Row)(nil),                     // 26: kvcluster.v1.Row
+	(*ScanResponse)(nil),            // 27: kvcluster.v1.ScanResponse
+	(*Operation)(nil),               // 28: kvcluster.v1.Operation
+	(*PutOperation)(nil),            // 29: kvcluster.v1.PutOperation
+	(*PutWithTtlOperation)(nil),     // 30: kvcluster.v1.PutWithTtlOperation
+	(*DeleteOperation)(nil),         // 31: kvcluster.v1.DeleteOperation
+	(*DeleteRangeOperation)(nil),    // 32: kvcluster.v1.DeleteRangeOperation
+	(*WriteRequest)(nil),            // 33: kvcluster.v1.WriteRequest
+	(*WriteResponse)(nil),           // 34: kvcluster.v1.WriteResponse
+	(*BeginRequest)(nil),            // 35: kvcluster.v1.BeginRequest
+	(*BeginResponse)(nil),           // 36: kvcluster.v1.BeginResponse
+	(*ClaimRequest)(nil),            // 37: kvcluster.v1.ClaimRequest
+	(*ClaimResponse)(nil),           // 38: kvcluster.v1.ClaimResponse
+	(*ReleaseClaimsRequest)(nil),    // 39: kvcluster.v1.ReleaseClaimsRequest
+	(*ReleaseClaimsResponse)(nil),   // 40: kvcluster.v1.ReleaseClaimsResponse
+	(*WatchRequest)(nil),            // 41: kvcluster.v1.WatchRequest
+	(*WatchResponse)(nil),           // 42: kvcluster.v1.WatchResponse
+	(*Event)(nil),                   // 43: kvcluster.v1.Event
+	(*ChangesRequest)(nil),          // 44: kvcluster.v1.ChangesRequest
+	(*ChangesResponse)(nil),         // 45: kvcluster.v1.ChangesResponse
+	(*KeepAliveRequest)(nil),        // 46: kvcluster.v1.KeepAliveRequest
+	(*KeepAliveResponse)(nil),       // 47: kvcluster.v1.KeepAliveResponse
+	(*OpenSessionRequest)(nil),      // 48: kvcluster.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),     // 49: kvcluster.v1.OpenSessionResponse
+	(*SettleRequest)(nil),           // 50: kvcluster.v1.SettleRequest
+	(*SettleResponse)(nil),          // 51: kvcluster.v1.SettleResponse
+	(*CloseSessionRequest)(nil),     // 52: kvcluster.v1.CloseSessionRequest
+	(*CloseSessionResponse)(nil),    // 53: kvcluster.v1.CloseSessionResponse
+	(*HoldRequest)(nil),             // 54: kvcluster.v1.HoldRequest
+	(*HoldResponse)(nil),            // 55: kvcluster.v1.HoldResponse
+	(*ReleaseHoldRequest)(nil),      // 56: kvcluster.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),     // 57: kvcluster.v1.ReleaseHoldResponse
+	(*RaiseBarrierRequest)(nil),     // 58: kvcluster.v1.RaiseBarrierRequest
+	(*RaiseBarrierResponse)(nil),    // 59: kvcluster.v1.RaiseBarrierResponse
+	(*LockOwner)(nil),               // 60: kvcluster.v1.LockOwner
+	(*StagedKey)(nil),               // 61: kvcluster.v1.StagedKey
+	(*StagedSpan)(nil),              // 62: kvcluster.v1.StagedSpan
+	(*StageRequest)(nil),            // 63: kvcluster.v1.StageRequest
+	(*StageResponse)(nil),           // 64: kvcluster.v1.StageResponse
+	(*ResolveRequest)(nil),          // 65: kvcluster.v1.ResolveRequest
+	(*ResolveResponse)(nil),         // 66: kvcluster.v1.ResolveResponse
+	(*KeyToLock)(nil),               // 67: kvcluster.v1.KeyToLock
+	(*LockRowsRequest)(nil),         // 68: kvcluster.v1.LockRowsRequest
+	(*LockedRow)(nil),               // 69: kvcluster.v1.LockedRow
+	(*LockRowsResponse)(nil),        // 70: kvcluster.v1.LockRowsResponse
+	(*Held)(nil),                    // 71: kvcluster.v1.Held
+	(*GrantedLock)(nil),             // 72: kvcluster.v1.GrantedLock
+	(*RenewLocksRequest)(nil),       // 73: kvcluster.v1.RenewLocksRequest
+	(*RenewLocksResponse)(nil),      // 74: kvcluster.v1.RenewLocksResponse
+	(*UnlockRowsRequest)(nil),       // 75: kvcluster.v1.UnlockRowsRequest
+	(*UnlockRowsResponse)(nil),      // 76: kvcluster.v1.UnlockRowsResponse
+	(*BatchRequest)(nil),            // 77: kvcluster.v1.BatchRequest
+	(*BatchItem)(nil),               // 78: kvcluster.v1.BatchItem
+	(*EtcdCommand)(nil),             // 79: kvcluster.v1.EtcdCommand
+	(*BatchResponse)(nil),           // 80: kvcluster.v1.BatchResponse
+	(*BatchResult)(nil),             // 81: kvcluster.v1.BatchResult
+	(*ErrorDetail)(nil),             // 82: kvcluster.v1.ErrorDetail
+	(*Locked)(nil),                  // 83: kvcluster.v1.Locked
+	(*SpansRanges)(nil),             // 84: kvcluster.v1.SpansRanges
+	(*Denied)(nil),                  // 85: kvcluster.v1.Denied
+	(*NotLeader)(nil),               // 86: kvcluster.v1.NotLeader
+	(*NoLeader)(nil),                // 87: kvcluster.v1.NoLeader
+	(*Busy)(nil),                    // 88: kvcluster.v1.Busy
+	(*Invalid)(nil),                 // 89: kvcluster.v1.Invalid
+	(*TooLarge)(nil),                // 90: kvcluster.v1.TooLarge
+	(*TooOld)(nil),                  // 91: kvcluster.v1.TooOld
+	(*InTheFuture)(nil),             // 92: kvcluster.v1.InTheFuture
+	(*TooStale)(nil),                // 93: kvcluster.v1.TooStale
+	(*DiskReserve)(nil),             // 94: kvcluster.v1.DiskReserve
+	(*SessionExpired)(nil),          // 95: kvcluster.v1.SessionExpired
+	(*AlreadyAcknowledged)(nil),     // 96: kvcluster.v1.AlreadyAcknowledged
+	(*DeadlineExceeded)(nil),        // 97: kvcluster.v1.DeadlineExceeded
+	(*OutcomeUnknown)(nil),          // 98: kvcluster.v1.OutcomeUnknown
+	(*WrongCluster)(nil),            // 99: kvcluster.v1.WrongCluster
+	(*GivenUp)(nil),                 // 100: kvcluster.v1.GivenUp
+	(*NeedsUpgrade)(nil),            // 101: kvcluster.v1.NeedsUpgrade
 }
 var file_kvcluster_v1_kv_proto_depIdxs = []int32{
-	3,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
-	6,   // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
-	9,   // 2: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
-	8,   // 3: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
-	2,   // 4: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
-	9,   // 5: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
-	4,   // 6: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	5,   // 7: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
-	4,   // 8: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
-	10,  // 9: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	4,   // 10: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	4,   // 11: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
-	2,   // 12: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
-	22,  // 13: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
-	25,  // 14: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
-	27,  // 15: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
-	28,  // 16: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
-	26,  // 17: kvcluster.v1.Operation.put_with_ttl:type_name -> kvcluster.v1.PutWithTtlOperation
-	5,   // 18: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
-	24,  // 19: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
-	4,   // 20: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
-	7,   // 21: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
-	10,  // 22: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
-	7,   // 23: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
-	7,   // 24: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
-	39,  // 25: kvcluster.v1.WatchResponse.events:type_name -> kvcluster.v1.Event
-	39,  // 26: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
-	4,   // 27: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
-	30,  // 28: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
-	0,   // 29: kvcluster.v1.StagedKey.check:type_name -> kvcluster.v1.StagedKey.Check
-	1,   // 30: kvcluster.v1.StagedKey.intent:type_name -> kvcluster.v1.StagedKey.Intent
-	56,  // 31: kvcluster.v1.StageRequest.owner:type_name -> kvcluster.v1.LockOwner
-	57,  // 32: kvcluster.v1.StageRequest.keys:type_name -> kvcluster.v1.StagedKey
-	58,  // 33: kvcluster.v1.StageRequest.spans:type_name -> kvcluster.v1.StagedSpan
-	56,  // 34: kvcluster.v1.ResolveRequest.owner:type_name -> kvcluster.v1.LockOwner
-	64,  // 35: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
-	11,  // 36: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
-	13,  // 37: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
-	15,  // 38: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
-	17,  // 39: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
-	19,  // 40: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
-	21,  // 41: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
-	29,  // 42: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
-	44,  // 43: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
-	50,  // 44: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
-	52,  // 45: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
-	46,  // 46: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
-	48,  // 47: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
-	31,  // 48: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
-	33,  // 49: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
-	35,  // 50: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
-	40,  // 51: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
-	42,  // 52: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
-	54,  // 53: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
-	65,  // 54: kvcluster.v1.BatchItem.etcd:type_name -> kvcluster.v1.EtcdCommand
-	59,  // 55: kvcluster.v1.BatchItem.stage:type_name -> kvcluster.v1.StageRequest
-	61,  // 56: kvcluster.v1.BatchItem.resolve:type_name -> kvcluster.v1.ResolveRequest
-	67,  // 57: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
-	68,  // 58: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
-	12,  // 59: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
-	14,  // 60: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
-	16,  // 61: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
-	18,  // 62: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
-	20,  // 63: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
-	23,  // 64: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
-	30,  // 65: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
-	45,  // 66: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
-	51,  // 67: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
-	53,  // 68: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
-	47,  // 69: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
-	49,  // 70: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
-	32,  // 71: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
-	34,  // 72: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
-	36,  // 73: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
-	41,  // 74: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
-	43,  // 75: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
-	55,  // 76: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
-	60,  // 77: kvcluster.v1.BatchResult.stage:type_name -> kvcluster.v1.StageResponse
-	62,  // 78: kvcluster.v1.BatchResult.resolve:type_name -> kvcluster.v1.ResolveResponse
-	72,  // 79: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
-	73,  // 80: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
-	74,  // 81: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
-	75,  // 82: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
-	76,  // 83: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
-	77,  // 84: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
-	78,  // 85: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
-	79,  // 86: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
-	80,  // 87: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
-	81,  // 88: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
-	82,  // 89: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
-	83,  // 90: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
-	84,  // 91: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
-	85,  // 92: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
-	86,  // 93: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
-	87,  // 94: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
-	71,  // 95: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
-	70,  // 96: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
-	69,  // 97: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
-	56,  // 98: kvcluster.v1.ErrorDetail.locked_by:type_name -> kvcluster.v1.LockOwner
-	11,  // 99: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
-	13,  // 100: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
-	15,  // 101: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
-	17,  // 102: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
-	19,  // 103: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
-	21,  // 104: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
-	29,  // 105: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
-	31,  // 106: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
-	33,  // 107: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
-	35,  // 108: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
-	37,  // 109: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
-	40,  // 110: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
-	42,  // 111: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
-	44,  // 112: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
-	46,  // 113: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
-	48,  // 114: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
-	50,  // 115: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
-	52,  // 116: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
-	54,  // 117: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
-	59,  // 118: kvcluster.v1.Kv.Stage:input_type -> kvcluster.v1.StageRequest
-	61,  // 119: kvcluster.v1.Kv.Resolve:input_type -> kvcluster.v1.ResolveRequest
-	63,  // 120: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
-	12,  // 121: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
-	14,  // 122: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
-	16,  // 123: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
-	18,  // 124: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
-	20,  // 125: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
-	23,  // 126: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
-	30,  // 127: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
-	32,  // 128: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
-	34,  // 129: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
-	36,  // 130: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
-	38,  // 131: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
-	41,  // 132: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
-	43,  // 133: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
-	45,  // 134: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
-	47,  // 135: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
-	49,  // 136: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
-	51,  // 137: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
-	53,  // 138: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
-	55,  // 139: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
-	60,  // 140: kvcluster.v1.Kv.Stage:output_type -> kvcluster.v1.StageResponse
-	62,  // 141: kvcluster.v1.Kv.Resolve:output_type -> kvcluster.v1.ResolveResponse
-	66,  // 142: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
-	121, // [121:143] is the sub-list for method output_type
-	99,  // [99:121] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	7,   // 0: kvcluster.v1.Consistency.linearizable:type_name -> kvcluster.v1.Linearizable
+	10,  // 1: kvcluster.v1.Condition.unchanged:type_name -> kvcluster.v1.Unchanged
+	71,  // 2: kvcluster.v1.Condition.held:type_name -> kvcluster.v1.Held
+	13,  // 3: kvcluster.v1.ConditionFailure.current:type_name -> kvcluster.v1.VersionedValue
+	12,  // 4: kvcluster.v1.ConditionFailure.conflict:type_name -> kvcluster.v1.Conflict
+	6,   // 5: kvcluster.v1.GetRequest.consistency:type_name -> kvcluster.v1.Consistency
+	13,  // 6: kvcluster.v1.GetResponse.value:type_name -> kvcluster.v1.VersionedValue
+	8,   // 7: kvcluster.v1.PutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	9,   // 8: kvcluster.v1.ConditionalPutRequest.condition:type_name -> kvcluster.v1.Condition
+	8,   // 9: kvcluster.v1.ConditionalPutRequest.attempt:type_name -> kvcluster.v1.Attempt
+	14,  // 10: kvcluster.v1.ConditionalPutResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	8,   // 11: kvcluster.v1.DeleteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	8,   // 12: kvcluster.v1.DeleteRangeRequest.attempt:type_name -> kvcluster.v1.Attempt
+	6,   // 13: kvcluster.v1.ScanRequest.consistency:type_name -> kvcluster.v1.Consistency
+	26,  // 14: kvcluster.v1.ScanResponse.rows:type_name -> kvcluster.v1.Row
+	29,  // 15: kvcluster.v1.Operation.put:type_name -> kvcluster.v1.PutOperation
+	31,  // 16: kvcluster.v1.Operation.delete:type_name -> kvcluster.v1.DeleteOperation
+	32,  // 17: kvcluster.v1.Operation.delete_range:type_name -> kvcluster.v1.DeleteRangeOperation
+	30,  // 18: kvcluster.v1.Operation.put_with_ttl:type_name -> kvcluster.v1.PutWithTtlOperation
+	9,   // 19: kvcluster.v1.WriteRequest.conditions:type_name -> kvcluster.v1.Condition
+	28,  // 20: kvcluster.v1.WriteRequest.operations:type_name -> kvcluster.v1.Operation
+	8,   // 21: kvcluster.v1.WriteRequest.attempt:type_name -> kvcluster.v1.Attempt
+	11,  // 22: kvcluster.v1.WriteRequest.priority:type_name -> kvcluster.v1.Priority
+	14,  // 23: kvcluster.v1.WriteResponse.failure:type_name -> kvcluster.v1.ConditionFailure
+	11,  // 24: kvcluster.v1.ClaimRequest.priority:type_name -> kvcluster.v1.Priority
+	11,  // 25: kvcluster.v1.ReleaseClaimsRequest.priority:type_name -> kvcluster.v1.Priority
+	43,  // 26: kvcluster.v1.WatchResponse.events:type_name -> kvcluster.v1.Event
+	43,  // 27: kvcluster.v1.ChangesResponse.events:type_name -> kvcluster.v1.Event
+	8,   // 28: kvcluster.v1.SettleRequest.attempt:type_name -> kvcluster.v1.Attempt
+	34,  // 29: kvcluster.v1.SettleResponse.answer:type_name -> kvcluster.v1.WriteResponse
+	1,   // 30: kvcluster.v1.StagedKey.check:type_name -> kvcluster.v1.StagedKey.Check
+	2,   // 31: kvcluster.v1.StagedKey.intent:type_name -> kvcluster.v1.StagedKey.Intent
+	60,  // 32: kvcluster.v1.StageRequest.owner:type_name -> kvcluster.v1.LockOwner
+	61,  // 33: kvcluster.v1.StageRequest.keys:type_name -> kvcluster.v1.StagedKey
+	62,  // 34: kvcluster.v1.StageRequest.spans:type_name -> kvcluster.v1.StagedSpan
+	60,  // 35: kvcluster.v1.ResolveRequest.owner:type_name -> kvcluster.v1.LockOwner
+	0,   // 36: kvcluster.v1.KeyToLock.mode:type_name -> kvcluster.v1.LockMode
+	67,  // 37: kvcluster.v1.LockRowsRequest.keys:type_name -> kvcluster.v1.KeyToLock
+	3,   // 38: kvcluster.v1.LockRowsRequest.if_locked:type_name -> kvcluster.v1.LockRowsRequest.IfLocked
+	4,   // 39: kvcluster.v1.LockRowsRequest.takes:type_name -> kvcluster.v1.LockRowsRequest.Takes
+	69,  // 40: kvcluster.v1.LockRowsResponse.rows:type_name -> kvcluster.v1.LockedRow
+	0,   // 41: kvcluster.v1.Held.mode:type_name -> kvcluster.v1.LockMode
+	72,  // 42: kvcluster.v1.RenewLocksRequest.locks:type_name -> kvcluster.v1.GrantedLock
+	5,   // 43: kvcluster.v1.RenewLocksResponse.renewals:type_name -> kvcluster.v1.RenewLocksResponse.Renewal
+	78,  // 44: kvcluster.v1.BatchRequest.items:type_name -> kvcluster.v1.BatchItem
+	15,  // 45: kvcluster.v1.BatchItem.get:type_name -> kvcluster.v1.GetRequest
+	17,  // 46: kvcluster.v1.BatchItem.put:type_name -> kvcluster.v1.PutRequest
+	19,  // 47: kvcluster.v1.BatchItem.conditional_put:type_name -> kvcluster.v1.ConditionalPutRequest
+	21,  // 48: kvcluster.v1.BatchItem.delete:type_name -> kvcluster.v1.DeleteRequest
+	23,  // 49: kvcluster.v1.BatchItem.delete_range:type_name -> kvcluster.v1.DeleteRangeRequest
+	25,  // 50: kvcluster.v1.BatchItem.scan:type_name -> kvcluster.v1.ScanRequest
+	33,  // 51: kvcluster.v1.BatchItem.write:type_name -> kvcluster.v1.WriteRequest
+	48,  // 52: kvcluster.v1.BatchItem.open_session:type_name -> kvcluster.v1.OpenSessionRequest
+	54,  // 53: kvcluster.v1.BatchItem.hold:type_name -> kvcluster.v1.HoldRequest
+	56,  // 54: kvcluster.v1.BatchItem.release_hold:type_name -> kvcluster.v1.ReleaseHoldRequest
+	50,  // 55: kvcluster.v1.BatchItem.settle:type_name -> kvcluster.v1.SettleRequest
+	52,  // 56: kvcluster.v1.BatchItem.close_session:type_name -> kvcluster.v1.CloseSessionRequest
+	35,  // 57: kvcluster.v1.BatchItem.begin:type_name -> kvcluster.v1.BeginRequest
+	37,  // 58: kvcluster.v1.BatchItem.claim:type_name -> kvcluster.v1.ClaimRequest
+	39,  // 59: kvcluster.v1.BatchItem.release_claims:type_name -> kvcluster.v1.ReleaseClaimsRequest
+	44,  // 60: kvcluster.v1.BatchItem.changes:type_name -> kvcluster.v1.ChangesRequest
+	46,  // 61: kvcluster.v1.BatchItem.keep_alive:type_name -> kvcluster.v1.KeepAliveRequest
+	58,  // 62: kvcluster.v1.BatchItem.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierRequest
+	79,  // 63: kvcluster.v1.BatchItem.etcd:type_name -> kvcluster.v1.EtcdCommand
+	63,  // 64: kvcluster.v1.BatchItem.stage:type_name -> kvcluster.v1.StageRequest
+	65,  // 65: kvcluster.v1.BatchItem.resolve:type_name -> kvcluster.v1.ResolveRequest
+	68,  // 66: kvcluster.v1.BatchItem.lock_rows:type_name -> kvcluster.v1.LockRowsRequest
+	73,  // 67: kvcluster.v1.BatchItem.renew_locks:type_name -> kvcluster.v1.RenewLocksRequest
+	75,  // 68: kvcluster.v1.BatchItem.unlock_rows:type_name -> kvcluster.v1.UnlockRowsRequest
+	81,  // 69: kvcluster.v1.BatchResponse.results:type_name -> kvcluster.v1.BatchResult
+	82,  // 70: kvcluster.v1.BatchResult.error:type_name -> kvcluster.v1.ErrorDetail
+	16,  // 71: kvcluster.v1.BatchResult.get:type_name -> kvcluster.v1.GetResponse
+	18,  // 72: kvcluster.v1.BatchResult.put:type_name -> kvcluster.v1.PutResponse
+	20,  // 73: kvcluster.v1.BatchResult.conditional_put:type_name -> kvcluster.v1.ConditionalPutResponse
+	22,  // 74: kvcluster.v1.BatchResult.delete:type_name -> kvcluster.v1.DeleteResponse
+	24,  // 75: kvcluster.v1.BatchResult.delete_range:type_name -> kvcluster.v1.DeleteRangeResponse
+	27,  // 76: kvcluster.v1.BatchResult.scan:type_name -> kvcluster.v1.ScanResponse
+	34,  // 77: kvcluster.v1.BatchResult.write:type_name -> kvcluster.v1.WriteResponse
+	49,  // 78: kvcluster.v1.BatchResult.open_session:type_name -> kvcluster.v1.OpenSessionResponse
+	55,  // 79: kvcluster.v1.BatchResult.hold:type_name -> kvcluster.v1.HoldResponse
+	57,  // 80: kvcluster.v1.BatchResult.release_hold:type_name -> kvcluster.v1.ReleaseHoldResponse
+	51,  // 81: kvcluster.v1.BatchResult.settle:type_name -> kvcluster.v1.SettleResponse
+	53,  // 82: kvcluster.v1.BatchResult.close_session:type_name -> kvcluster.v1.CloseSessionResponse
+	36,  // 83: kvcluster.v1.BatchResult.begin:type_name -> kvcluster.v1.BeginResponse
+	38,  // 84: kvcluster.v1.BatchResult.claim:type_name -> kvcluster.v1.ClaimResponse
+	40,  // 85: kvcluster.v1.BatchResult.release_claims:type_name -> kvcluster.v1.ReleaseClaimsResponse
+	45,  // 86: kvcluster.v1.BatchResult.changes:type_name -> kvcluster.v1.ChangesResponse
+	47,  // 87: kvcluster.v1.BatchResult.keep_alive:type_name -> kvcluster.v1.KeepAliveResponse
+	59,  // 88: kvcluster.v1.BatchResult.raise_barrier:type_name -> kvcluster.v1.RaiseBarrierResponse
+	64,  // 89: kvcluster.v1.BatchResult.stage:type_name -> kvcluster.v1.StageResponse
+	66,  // 90: kvcluster.v1.BatchResult.resolve:type_name -> kvcluster.v1.ResolveResponse
+	70,  // 91: kvcluster.v1.BatchResult.lock_rows:type_name -> kvcluster.v1.LockRowsResponse
+	74,  // 92: kvcluster.v1.BatchResult.renew_locks:type_name -> kvcluster.v1.RenewLocksResponse
+	76,  // 93: kvcluster.v1.BatchResult.unlock_rows:type_name -> kvcluster.v1.UnlockRowsResponse
+	86,  // 94: kvcluster.v1.ErrorDetail.not_leader:type_name -> kvcluster.v1.NotLeader
+	87,  // 95: kvcluster.v1.ErrorDetail.no_leader:type_name -> kvcluster.v1.NoLeader
+	88,  // 96: kvcluster.v1.ErrorDetail.busy:type_name -> kvcluster.v1.Busy
+	89,  // 97: kvcluster.v1.ErrorDetail.invalid:type_name -> kvcluster.v1.Invalid
+	90,  // 98: kvcluster.v1.ErrorDetail.too_large:type_name -> kvcluster.v1.TooLarge
+	91,  // 99: kvcluster.v1.ErrorDetail.too_old:type_name -> kvcluster.v1.TooOld
+	92,  // 100: kvcluster.v1.ErrorDetail.in_the_future:type_name -> kvcluster.v1.InTheFuture
+	93,  // 101: kvcluster.v1.ErrorDetail.too_stale:type_name -> kvcluster.v1.TooStale
+	94,  // 102: kvcluster.v1.ErrorDetail.disk_reserve:type_name -> kvcluster.v1.DiskReserve
+	95,  // 103: kvcluster.v1.ErrorDetail.session_expired:type_name -> kvcluster.v1.SessionExpired
+	96,  // 104: kvcluster.v1.ErrorDetail.already_acknowledged:type_name -> kvcluster.v1.AlreadyAcknowledged
+	97,  // 105: kvcluster.v1.ErrorDetail.deadline_exceeded:type_name -> kvcluster.v1.DeadlineExceeded
+	98,  // 106: kvcluster.v1.ErrorDetail.outcome_unknown:type_name -> kvcluster.v1.OutcomeUnknown
+	99,  // 107: kvcluster.v1.ErrorDetail.wrong_cluster:type_name -> kvcluster.v1.WrongCluster
+	100, // 108: kvcluster.v1.ErrorDetail.given_up:type_name -> kvcluster.v1.GivenUp
+	101, // 109: kvcluster.v1.ErrorDetail.needs_upgrade:type_name -> kvcluster.v1.NeedsUpgrade
+	85,  // 110: kvcluster.v1.ErrorDetail.denied:type_name -> kvcluster.v1.Denied
+	84,  // 111: kvcluster.v1.ErrorDetail.spans_ranges:type_name -> kvcluster.v1.SpansRanges
+	83,  // 112: kvcluster.v1.ErrorDetail.locked:type_name -> kvcluster.v1.Locked
+	60,  // 113: kvcluster.v1.ErrorDetail.locked_by:type_name -> kvcluster.v1.LockOwner
+	67,  // 114: kvcluster.v1.ErrorDetail.row_locked:type_name -> kvcluster.v1.KeyToLock
+	15,  // 115: kvcluster.v1.Kv.Get:input_type -> kvcluster.v1.GetRequest
+	17,  // 116: kvcluster.v1.Kv.Put:input_type -> kvcluster.v1.PutRequest
+	19,  // 117: kvcluster.v1.Kv.ConditionalPut:input_type -> kvcluster.v1.ConditionalPutRequest
+	21,  // 118: kvcluster.v1.Kv.Delete:input_type -> kvcluster.v1.DeleteRequest
+	23,  // 119: kvcluster.v1.Kv.DeleteRange:input_type -> kvcluster.v1.DeleteRangeRequest
+	25,  // 120: kvcluster.v1.Kv.Scan:input_type -> kvcluster.v1.ScanRequest
+	33,  // 121: kvcluster.v1.Kv.Write:input_type -> kvcluster.v1.WriteRequest
+	35,  // 122: kvcluster.v1.Kv.Begin:input_type -> kvcluster.v1.BeginRequest
+	37,  // 123: kvcluster.v1.Kv.Claim:input_type -> kvcluster.v1.ClaimRequest
+	39,  // 124: kvcluster.v1.Kv.ReleaseClaims:input_type -> kvcluster.v1.ReleaseClaimsRequest
+	41,  // 125: kvcluster.v1.Kv.Watch:input_type -> kvcluster.v1.WatchRequest
+	44,  // 126: kvcluster.v1.Kv.Changes:input_type -> kvcluster.v1.ChangesRequest
+	46,  // 127: kvcluster.v1.Kv.KeepAlive:input_type -> kvcluster.v1.KeepAliveRequest
+	48,  // 128: kvcluster.v1.Kv.OpenSession:input_type -> kvcluster.v1.OpenSessionRequest
+	50,  // 129: kvcluster.v1.Kv.Settle:input_type -> kvcluster.v1.SettleRequest
+	52,  // 130: kvcluster.v1.Kv.CloseSession:input_type -> kvcluster.v1.CloseSessionRequest
+	54,  // 131: kvcluster.v1.Kv.Hold:input_type -> kvcluster.v1.HoldRequest
+	56,  // 132: kvcluster.v1.Kv.ReleaseHold:input_type -> kvcluster.v1.ReleaseHoldRequest
+	58,  // 133: kvcluster.v1.Kv.RaiseBarrier:input_type -> kvcluster.v1.RaiseBarrierRequest
+	63,  // 134: kvcluster.v1.Kv.Stage:input_type -> kvcluster.v1.StageRequest
+	65,  // 135: kvcluster.v1.Kv.Resolve:input_type -> kvcluster.v1.ResolveRequest
+	68,  // 136: kvcluster.v1.Kv.LockRows:input_type -> kvcluster.v1.LockRowsRequest
+	73,  // 137: kvcluster.v1.Kv.RenewLocks:input_type -> kvcluster.v1.RenewLocksRequest
+	75,  // 138: kvcluster.v1.Kv.UnlockRows:input_type -> kvcluster.v1.UnlockRowsRequest
+	77,  // 139: kvcluster.v1.Kv.Batch:input_type -> kvcluster.v1.BatchRequest
+	16,  // 140: kvcluster.v1.Kv.Get:output_type -> kvcluster.v1.GetResponse
+	18,  // 141: kvcluster.v1.Kv.Put:output_type -> kvcluster.v1.PutResponse
+	20,  // 142: kvcluster.v1.Kv.ConditionalPut:output_type -> kvcluster.v1.ConditionalPutResponse
+	22,  // 143: kvcluster.v1.Kv.Delete:output_type -> kvcluster.v1.DeleteResponse
+	24,  // 144: kvcluster.v1.Kv.DeleteRange:output_type -> kvcluster.v1.DeleteRangeResponse
+	27,  // 145: kvcluster.v1.Kv.Scan:output_type -> kvcluster.v1.ScanResponse
+	34,  // 146: kvcluster.v1.Kv.Write:output_type -> kvcluster.v1.WriteResponse
+	36,  // 147: kvcluster.v1.Kv.Begin:output_type -> kvcluster.v1.BeginResponse
+	38,  // 148: kvcluster.v1.Kv.Claim:output_type -> kvcluster.v1.ClaimResponse
+	40,  // 149: kvcluster.v1.Kv.ReleaseClaims:output_type -> kvcluster.v1.ReleaseClaimsResponse
+	42,  // 150: kvcluster.v1.Kv.Watch:output_type -> kvcluster.v1.WatchResponse
+	45,  // 151: kvcluster.v1.Kv.Changes:output_type -> kvcluster.v1.ChangesResponse
+	47,  // 152: kvcluster.v1.Kv.KeepAlive:output_type -> kvcluster.v1.KeepAliveResponse
+	49,  // 153: kvcluster.v1.Kv.OpenSession:output_type -> kvcluster.v1.OpenSessionResponse
+	51,  // 154: kvcluster.v1.Kv.Settle:output_type -> kvcluster.v1.SettleResponse
+	53,  // 155: kvcluster.v1.Kv.CloseSession:output_type -> kvcluster.v1.CloseSessionResponse
+	55,  // 156: kvcluster.v1.Kv.Hold:output_type -> kvcluster.v1.HoldResponse
+	57,  // 157: kvcluster.v1.Kv.ReleaseHold:output_type -> kvcluster.v1.ReleaseHoldResponse
+	59,  // 158: kvcluster.v1.Kv.RaiseBarrier:output_type -> kvcluster.v1.RaiseBarrierResponse
+	64,  // 159: kvcluster.v1.Kv.Stage:output_type -> kvcluster.v1.StageResponse
+	66,  // 160: kvcluster.v1.Kv.Resolve:output_type -> kvcluster.v1.ResolveResponse
+	70,  // 161: kvcluster.v1.Kv.LockRows:output_type -> kvcluster.v1.LockRowsResponse
+	74,  // 162: kvcluster.v1.Kv.RenewLocks:output_type -> kvcluster.v1.RenewLocksResponse
+	76,  // 163: kvcluster.v1.Kv.UnlockRows:output_type -> kvcluster.v1.UnlockRowsResponse
+	80,  // 164: kvcluster.v1.Kv.Batch:output_type -> kvcluster.v1.BatchResponse
+	140, // [140:165] is the sub-list for method output_type
+	115, // [115:140] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_kvcluster_v1_kv_proto_init() }
@@ -7102,6 +8283,7 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*Condition_Version)(nil),
 		(*Condition_Unchanged)(nil),
 		(*Condition_BarrierAtMost)(nil),
+		(*Condition_Held)(nil),
 	}
 	file_kvcluster_v1_kv_proto_msgTypes[4].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[21].OneofWrappers = []any{}
@@ -7117,9 +8299,12 @@ func file_kvcluster_v1_kv_proto_init() {
 	file_kvcluster_v1_kv_proto_msgTypes[37].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[39].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[57].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[58].OneofWrappers = []any{}
 	file_kvcluster_v1_kv_proto_msgTypes[60].OneofWrappers = []any{}
-	file_kvcluster_v1_kv_proto_msgTypes[62].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[63].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[70].OneofWrappers = []any{}
+	file_kvcluster_v1_kv_proto_msgTypes[72].OneofWrappers = []any{
 		(*BatchItem_Get)(nil),
 		(*BatchItem_Put)(nil),
 		(*BatchItem_ConditionalPut)(nil),
@@ -7141,8 +8326,11 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchItem_Etcd)(nil),
 		(*BatchItem_Stage)(nil),
 		(*BatchItem_Resolve)(nil),
+		(*BatchItem_LockRows)(nil),
+		(*BatchItem_RenewLocks)(nil),
+		(*BatchItem_UnlockRows)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[65].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[75].OneofWrappers = []any{
 		(*BatchResult_Error)(nil),
 		(*BatchResult_Get)(nil),
 		(*BatchResult_Put)(nil),
@@ -7165,8 +8353,11 @@ func file_kvcluster_v1_kv_proto_init() {
 		(*BatchResult_Etcd)(nil),
 		(*BatchResult_Stage)(nil),
 		(*BatchResult_Resolve)(nil),
+		(*BatchResult_LockRows)(nil),
+		(*BatchResult_RenewLocks)(nil),
+		(*BatchResult_UnlockRows)(nil),
 	}
-	file_kvcluster_v1_kv_proto_msgTypes[66].OneofWrappers = []any{
+	file_kvcluster_v1_kv_proto_msgTypes[76].OneofWrappers = []any{
 		(*ErrorDetail_NotLeader)(nil),
 		(*ErrorDetail_NoLeader)(nil),
 		(*ErrorDetail_Busy)(nil),
@@ -7189,8 +8380,8 @@ func file_kvcluster_v1_kv_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvcluster_v1_kv_proto_rawDesc), len(file_kvcluster_v1_kv_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   86,
+			NumEnums:      6,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,6 +40,9 @@ const (
 	Kv_RaiseBarrier_FullMethodName   = "/kvcluster.v1.Kv/RaiseBarrier"
 	Kv_Stage_FullMethodName          = "/kvcluster.v1.Kv/Stage"
 	Kv_Resolve_FullMethodName        = "/kvcluster.v1.Kv/Resolve"
+	Kv_LockRows_FullMethodName       = "/kvcluster.v1.Kv/LockRows"
+	Kv_RenewLocks_FullMethodName     = "/kvcluster.v1.Kv/RenewLocks"
+	Kv_UnlockRows_FullMethodName     = "/kvcluster.v1.Kv/UnlockRows"
 	Kv_Batch_FullMethodName          = "/kvcluster.v1.Kv/Batch"
 )
 
@@ -131,6 +134,16 @@ type KvClient interface {
 	// For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
 	// `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
 	Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error)
+	// For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+	// session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+	// UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+	// a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+	// right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+	LockRows(ctx context.Context, in *LockRowsRequest, opts ...grpc.CallOption) (*LockRowsResponse, error)
+	// For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry.
+	RenewLocks(ctx context.Context, in *RenewLocksRequest, opts ...grpc.CallOption) (*RenewLocksResponse, error)
+	// For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry.
+	UnlockRows(ctx context.Context, in *UnlockRowsRequest, opts ...grpc.CallOption) (*UnlockRowsResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error)
@@ -363,6 +376,36 @@ func (c *kvClient) Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *kvClient) LockRows(ctx context.Context, in *LockRowsRequest, opts ...grpc.CallOption) (*LockRowsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LockRowsResponse)
+	err := c.cc.Invoke(ctx, Kv_LockRows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kvClient) RenewLocks(ctx context.Context, in *RenewLocksRequest, opts ...grpc.CallOption) (*RenewLocksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewLocksResponse)
+	err := c.cc.Invoke(ctx, Kv_RenewLocks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kvClient) UnlockRows(ctx context.Context, in *UnlockRowsRequest, opts ...grpc.CallOption) (*UnlockRowsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UnlockRowsResponse)
+	err := c.cc.Invoke(ctx, Kv_UnlockRows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *kvClient) Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchRequest, BatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Kv_ServiceDesc.Streams[1], Kv_Batch_FullMethodName, cOpts...)
@@ -464,6 +507,16 @@ type KvServer interface {
 	// For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
 	// `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
 	Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error)
+	// For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+	// session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+	// UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+	// a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+	// right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+	LockRows(context.Context, *LockRowsRequest) (*LockRowsResponse, error)
+	// For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry.
+	RenewLocks(context.Context, *RenewLocksRequest) (*RenewLocksResponse, error)
+	// For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry.
+	UnlockRows(context.Context, *UnlockRowsRequest) (*UnlockRowsResponse, error)
 	// Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
 	// cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
 	Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error
@@ -539,6 +592,15 @@ func (UnimplementedKvServer) Stage(context.Context, *StageRequest) (*StageRespon
 }
 func (UnimplementedKvServer) Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resolve not implemented")
+}
+func (UnimplementedKvServer) LockRows(context.Context, *LockRowsRequest) (*LockRowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method LockRows not implemented")
+}
+func (UnimplementedKvServer) RenewLocks(context.Context, *RenewLocksRequest) (*RenewLocksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewLocks not implemented")
+}
+func (UnimplementedKvServer) UnlockRows(context.Context, *UnlockRowsRequest) (*UnlockRowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UnlockRows not implemented")
 }
 func (UnimplementedKvServer) Batch(grpc.BidiStreamingServer[BatchRequest, BatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
@@ -935,6 +997,60 @@ func _Kv_Resolve_Handler(srv interface{}, ctx context.Context, dec func(interfac
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Kv_LockRows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LockRowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).LockRows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_LockRows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).LockRows(ctx, req.(*LockRowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Kv_RenewLocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewLocksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).RenewLocks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_RenewLocks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).RenewLocks(ctx, req.(*RenewLocksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Kv_UnlockRows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UnlockRowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServer).UnlockRows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Kv_UnlockRows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServer).UnlockRows(ctx, req.(*UnlockRowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Kv_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KvServer).Batch(&grpc.GenericServerStream[BatchRequest, BatchResponse]{ServerStream: stream})
 }
@@ -1028,6 +1144,18 @@ var Kv_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Resolve",
 			Handler:    _Kv_Resolve_Handler,
+		},
+		{
+			MethodName: "LockRows",
+			Handler:    _Kv_LockRows_Handler,
+		},
+		{
+			MethodName: "RenewLocks",
+			Handler:    _Kv_RenewLocks_Handler,
+		},
+		{
+			MethodName: "UnlockRows",
+			Handler:    _Kv_UnlockRows_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

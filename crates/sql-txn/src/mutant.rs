@@ -132,8 +132,8 @@ mutants::mutants! {
     UnknownTemporaryChangeIsForgotten,
     /// The rows of temporary tables count as belonging to no table.
     RepairIgnoresTemporaryTables,
-    /// A commit does not test its row locks.
-    CommitIgnoresRowLocks,
+    /// A transaction goes on without a lock that it has lost.
+    LostLockIsForgiven,
     /// A commit does not test the advisory locks of its session.
     CommitIgnoresSessionLocks,
     /// A transaction without writes ends without asking whether it still has its locks.

@@ -307,7 +307,7 @@ impl Locker {
     pub(crate) fn conditions(&self, is_own: impl Fn(u64) -> bool) -> Vec<Condition> {
         let state = self.state();
         let tested = state.granted().filter(|(_, own, _)| match own.kind {
-            Kind::Row => is_own(own.number) && !planted(Mutant::CommitIgnoresRowLocks),
+            Kind::Row => is_own(own.number),
             Kind::Table => false,
             Kind::Session => !planted(Mutant::CommitIgnoresSessionLocks),
         });
@@ -358,7 +358,7 @@ impl Locker {
 
     /// Returns whether a lock with such a number is known to be lost.
     pub(crate) fn has_lost(&self, is_own: impl Fn(u64) -> bool) -> bool {
-        self.state().lost.iter().any(|number| is_own(*number))
+        self.state().lost.iter().any(|number| is_own(*number)) && !planted(Mutant::LostLockIsForgiven)
     }
 
     /// Asks the store about the locks that pass a test, and notes those that are lost.

@@ -251,6 +251,30 @@ fn a_durable_lock_outlives_its_leader() {
 }
 
 #[test]
+fn a_prepared_part_stands_in_for_a_lock_that_a_crash_has_lost() {
+    catches(Mutant::PreparedLockIsShared, || {
+        let mut world = World::split_at(SPLITS);
+        let (anchor, from) = (world.leader_with("a"), world.leader_with("k"));
+        let holder = (anchor + 1) % 3;
+        if from != holder {
+            world.transfer(world.range_with("k").range, from, holder);
+        }
+        // The third part cannot be prepared, so the commit stays undecided.
+        let third = world.range_with("r").range;
+        let grant = world.grant(1, "k");
+        world.muted.extend((0..3).map(|node| (third, node)));
+        world.submit(commit(&[("k", grant)], &["a", "r"]));
+        world.pass_millis(10);
+        world.crash(holder);
+        world.start(holder);
+        let shared = asking(2, &["k"], Mode::Share, IfLocked::Stop);
+        let waiter = world.submit(Request::LockRows(shared.into()));
+        world.pass_millis(1_000);
+        assert!(world.response(waiter).is_none_or(|response| locked(response).rows.is_empty()));
+    });
+}
+
+#[test]
 fn a_commit_that_fails_elsewhere_keeps_its_locks() {
     catches(Mutant::AbortEndsRowLocks, || {
         let mut world = World::split_at(SPLITS);

@@ -442,7 +442,7 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
             | Exec::UpsertLocksNoRow,
         )
         | Bug::Txn(
-            Txn::CommitIgnoresRowLocks
+            Txn::LostLockIsForgiven
             | Txn::CommitIgnoresSessionLocks
             | Txn::ReaderIgnoresLostLock
             | Txn::PhantomDeadlock

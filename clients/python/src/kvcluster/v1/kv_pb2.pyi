@@ -19,6 +19,38 @@ else:
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class _LockMode:
+    ValueType = _typing.NewType("ValueType", _builtins.int)
+    V: _TypeAlias = ValueType  # noqa: Y015
+
+class _LockModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_LockMode.ValueType], _builtins.type):
+    DESCRIPTOR: _descriptor.EnumDescriptor
+    LOCK_MODE_UNSPECIFIED: _LockMode.ValueType  # 0
+    """Invalid."""
+    LOCK_MODE_KEY_SHARE: _LockMode.ValueType  # 1
+    """Others may not delete the key."""
+    LOCK_MODE_SHARE: _LockMode.ValueType  # 2
+    """Others may not change the key."""
+    LOCK_MODE_NO_KEY_UPDATE: _LockMode.ValueType  # 3
+    """Others may only lock the key in LOCK_MODE_KEY_SHARE."""
+    LOCK_MODE_UPDATE: _LockMode.ValueType  # 4
+    """Others may not lock the key, nor commit on the condition that it exists."""
+
+class LockMode(_LockMode, metaclass=_LockModeEnumTypeWrapper):
+    """The strength of a row lock. These are the row modes of PostgreSQL."""
+
+LOCK_MODE_UNSPECIFIED: LockMode.ValueType  # 0
+"""Invalid."""
+LOCK_MODE_KEY_SHARE: LockMode.ValueType  # 1
+"""Others may not delete the key."""
+LOCK_MODE_SHARE: LockMode.ValueType  # 2
+"""Others may not change the key."""
+LOCK_MODE_NO_KEY_UPDATE: LockMode.ValueType  # 3
+"""Others may only lock the key in LOCK_MODE_KEY_SHARE."""
+LOCK_MODE_UPDATE: LockMode.ValueType  # 4
+"""Others may not lock the key, nor commit on the condition that it exists."""
+Global___LockMode: _TypeAlias = LockMode  # noqa: Y015
+
 @_typing.final
 class Consistency(_message.Message):
     """How fresh a read must be. Reads without it are linearizable. It is rejected if no level is set."""
@@ -129,6 +161,7 @@ class Condition(_message.Message):
     VERSION_FIELD_NUMBER: _builtins.int
     UNCHANGED_FIELD_NUMBER: _builtins.int
     BARRIER_AT_MOST_FIELD_NUMBER: _builtins.int
+    HELD_FIELD_NUMBER: _builtins.int
     key: _builtins.bytes
     """The key, or the start of the span. A key must not be empty, except in a ConditionalPutRequest and with
     `barrier_at_most`, where it must be.
@@ -147,6 +180,10 @@ class Condition(_message.Message):
         reject it as invalid.
         """
 
+    @_builtins.property
+    def held(self) -> Global___Held:
+        """A row lock on the key must not have been lost: see Kv.LockRows. Only in a WriteRequest."""
+
     def __init__(
         self,
         *,
@@ -156,12 +193,13 @@ class Condition(_message.Message):
         version: _builtins.int = ...,
         unchanged: Global___Unchanged | None = ...,
         barrier_at_most: _builtins.int = ...,
+        held: Global___Held | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "held", b"held", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "key", b"key", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier_at_most", b"barrier_at_most", "exists", b"exists", "held", b"held", "key", b"key", "test", b"test", "unchanged", b"unchanged", "value", b"value", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_test: _TypeAlias = _typing.Literal["exists", "value", "version", "unchanged", "barrier_at_most"]  # noqa: Y015
+    _WhichOneofReturnType_test: _TypeAlias = _typing.Literal["exists", "value", "version", "unchanged", "barrier_at_most", "held"]  # noqa: Y015
     _WhichOneofArgType_test: _TypeAlias = _typing.Literal["test", b"test"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_test) -> _WhichOneofReturnType_test | None: ...
 
@@ -1819,6 +1857,10 @@ class StagedKey(_message.Message):
         """It sets the key when it commits."""
         INTENT_DELETE: StagedKey._Intent.ValueType  # 4
         """It deletes the key when it commits."""
+        INTENT_NO_KEY_UPDATE: StagedKey._Intent.ValueType  # 5
+        """It locks the key as a put does."""
+        INTENT_UPDATE: StagedKey._Intent.ValueType  # 6
+        """It locks the key as a delete does."""
 
     class Intent(_Intent, metaclass=_IntentEnumTypeWrapper):
         """What the owner does with the key."""
@@ -1833,6 +1875,10 @@ class StagedKey(_message.Message):
     """It sets the key when it commits."""
     INTENT_DELETE: StagedKey.Intent.ValueType  # 4
     """It deletes the key when it commits."""
+    INTENT_NO_KEY_UPDATE: StagedKey.Intent.ValueType  # 5
+    """It locks the key as a put does."""
+    INTENT_UPDATE: StagedKey.Intent.ValueType  # 6
+    """It locks the key as a delete does."""
 
     KEY_FIELD_NUMBER: _builtins.int
     CHECK_FIELD_NUMBER: _builtins.int
@@ -1900,6 +1946,7 @@ class StageRequest(_message.Message):
     FREES_SPACE_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
     SPANS_FIELD_NUMBER: _builtins.int
+    SESSION_FIELD_NUMBER: _builtins.int
     KEYSPACE_FIELD_NUMBER: _builtins.int
     attempt: _builtins.int
     """A higher attempt replaces the owner's intent on a key. The same or a lower one leaves it as it is.
@@ -1909,6 +1956,8 @@ class StageRequest(_message.Message):
     """The timestamp at which the keys were read, for CHECK_UNCHANGED."""
     frees_space: _builtins.bool
     """As in a WriteRequest. A request that only deletes does not need this."""
+    session: _builtins.int
+    """The session whose row locks are not in the way."""
     keyspace: _builtins.str
     """Reserved. Must be empty."""
     @_builtins.property
@@ -1932,13 +1981,16 @@ class StageRequest(_message.Message):
         frees_space: _builtins.bool = ...,
         keys: _abc.Iterable[Global___StagedKey] | None = ...,
         spans: _abc.Iterable[Global___StagedSpan] | None = ...,
+        session: _builtins.int | None = ...,
         keyspace: _builtins.str = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["owner", b"owner"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_session", b"_session", "owner", b"owner", "session", b"session"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["attempt", b"attempt", "frees_space", b"frees_space", "keys", b"keys", "keyspace", b"keyspace", "owner", b"owner", "since", b"since", "spans", b"spans"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_session", b"_session", "attempt", b"attempt", "frees_space", b"frees_space", "keys", b"keys", "keyspace", b"keyspace", "owner", b"owner", "session", b"session", "since", b"since", "spans", b"spans"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__session: _TypeAlias = _typing.Literal["session"]  # noqa: Y015
+    _WhichOneofArgType__session: _TypeAlias = _typing.Literal["_session", b"_session"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__session) -> _WhichOneofReturnType__session | None: ...
 
 Global___StageRequest: _TypeAlias = StageRequest  # noqa: Y015
 
@@ -2037,6 +2089,418 @@ class ResolveResponse(_message.Message):
 Global___ResolveResponse: _TypeAlias = ResolveResponse  # noqa: Y015
 
 @_typing.final
+class KeyToLock(_message.Message):
+    """A key, and the mode to lock it in."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    MODE_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key."""
+    mode: Global___LockMode.ValueType
+    """The mode. Required."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        mode: Global___LockMode.ValueType = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "mode", b"mode"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___KeyToLock: _TypeAlias = KeyToLock  # noqa: Y015
+
+@_typing.final
+class LockRowsRequest(_message.Message):
+    """The request of Kv.LockRows."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    class _IfLocked:
+        ValueType = _typing.NewType("ValueType", _builtins.int)
+        V: _TypeAlias = ValueType  # noqa: Y015
+
+    class _IfLockedEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[LockRowsRequest._IfLocked.ValueType], _builtins.type):
+        DESCRIPTOR: _descriptor.EnumDescriptor
+        IF_LOCKED_WAIT: LockRowsRequest._IfLocked.ValueType  # 0
+        """If it is the first key, queue for it, and wait for `wait_millis`. Otherwise end there."""
+        IF_LOCKED_SKIP: LockRowsRequest._IfLocked.ValueType  # 1
+        """Go on with the next key."""
+        IF_LOCKED_STOP: LockRowsRequest._IfLocked.ValueType  # 2
+        """End there."""
+
+    class IfLocked(_IfLocked, metaclass=_IfLockedEnumTypeWrapper):
+        """What to do about a key that another session has locked."""
+
+    IF_LOCKED_WAIT: LockRowsRequest.IfLocked.ValueType  # 0
+    """If it is the first key, queue for it, and wait for `wait_millis`. Otherwise end there."""
+    IF_LOCKED_SKIP: LockRowsRequest.IfLocked.ValueType  # 1
+    """Go on with the next key."""
+    IF_LOCKED_STOP: LockRowsRequest.IfLocked.ValueType  # 2
+    """End there."""
+
+    class _Takes:
+        ValueType = _typing.NewType("ValueType", _builtins.int)
+        V: _TypeAlias = ValueType  # noqa: Y015
+
+    class _TakesEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[LockRowsRequest._Takes.ValueType], _builtins.type):
+        DESCRIPTOR: _descriptor.EnumDescriptor
+        TAKES_ALL: LockRowsRequest._Takes.ValueType  # 0
+        """All of them."""
+        TAKES_PRESENT: LockRowsRequest._Takes.ValueType  # 1
+        """Those that have a value."""
+        TAKES_ABSENT: LockRowsRequest._Takes.ValueType  # 2
+        """Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE."""
+
+    class Takes(_Takes, metaclass=_TakesEnumTypeWrapper):
+        """Which keys to lock. The others are passed over."""
+
+    TAKES_ALL: LockRowsRequest.Takes.ValueType  # 0
+    """All of them."""
+    TAKES_PRESENT: LockRowsRequest.Takes.ValueType  # 1
+    """Those that have a value."""
+    TAKES_ABSENT: LockRowsRequest.Takes.ValueType  # 2
+    """Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE."""
+
+    SESSION_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    KEYS_FIELD_NUMBER: _builtins.int
+    IF_LOCKED_FIELD_NUMBER: _builtins.int
+    WAIT_MILLIS_FIELD_NUMBER: _builtins.int
+    MOST_FIELD_NUMBER: _builtins.int
+    TAKES_FIELD_NUMBER: _builtins.int
+    SINCE_FIELD_NUMBER: _builtins.int
+    DURABLE_FIELD_NUMBER: _builtins.int
+    FAIR_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    session: _builtins.int
+    """A random number for the session. Its locks never get in each other's way."""
+    number: _builtins.int
+    """Groups the locks that are released together. Asking again with the same number, key and mode gives the same grant."""
+    if_locked: Global___LockRowsRequest.IfLocked.ValueType
+    """What to do about the locks of others."""
+    wait_millis: _builtins.int
+    """How long to wait, in milliseconds. The node waits for at most an election timeout. A request that follows within ten
+    heartbeats keeps the place in the queue.
+    """
+    most: _builtins.int
+    """End once so many keys are locked. 0: no limit."""
+    takes: Global___LockRowsRequest.Takes.ValueType
+    """Which keys to lock."""
+    since: _builtins.int
+    """Leave out the values that were written at or before this timestamp."""
+    durable: _builtins.bool
+    """Log the locks before responding, so that no crash loses them."""
+    fair: _builtins.bool
+    """Also wait behind earlier requests that conflict with this one, unless the session holds the key already."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    @_builtins.property
+    def keys(self) -> _containers.RepeatedCompositeFieldContainer[Global___KeyToLock]:
+        """The keys, in the order in which to lock them. As many as a write may have operations."""
+
+    def __init__(
+        self,
+        *,
+        session: _builtins.int = ...,
+        number: _builtins.int = ...,
+        keys: _abc.Iterable[Global___KeyToLock] | None = ...,
+        if_locked: Global___LockRowsRequest.IfLocked.ValueType = ...,
+        wait_millis: _builtins.int = ...,
+        most: _builtins.int = ...,
+        takes: Global___LockRowsRequest.Takes.ValueType = ...,
+        since: _builtins.int = ...,
+        durable: _builtins.bool = ...,
+        fair: _builtins.bool = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["durable", b"durable", "fair", b"fair", "if_locked", b"if_locked", "keys", b"keys", "keyspace", b"keyspace", "most", b"most", "number", b"number", "session", b"session", "since", b"since", "takes", b"takes", "wait_millis", b"wait_millis"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LockRowsRequest: _TypeAlias = LockRowsRequest  # noqa: Y015
+
+@_typing.final
+class LockedRow(_message.Message):
+    """What has become of a key in Kv.LockRows."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    GRANT_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    grant: _builtins.int
+    """Names this holding of the lock. Absent if the key was passed over."""
+    version: _builtins.int
+    """The version of its value. 0: it has none."""
+    value: _builtins.bytes
+    """The value, if its version is above `since` and the key was not skipped."""
+    def __init__(
+        self,
+        *,
+        grant: _builtins.int | None = ...,
+        version: _builtins.int = ...,
+        value: _builtins.bytes | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_grant", b"_grant", "_value", b"_value", "grant", b"grant", "value", b"value"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_grant", b"_grant", "_value", b"_value", "grant", b"grant", "value", b"value", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__grant: _TypeAlias = _typing.Literal["grant"]  # noqa: Y015
+    _WhichOneofArgType__grant: _TypeAlias = _typing.Literal["_grant", b"_grant"]  # noqa: Y015
+    _WhichOneofReturnType__value: _TypeAlias = _typing.Literal["value"]  # noqa: Y015
+    _WhichOneofArgType__value: _TypeAlias = _typing.Literal["_value", b"_value"]  # noqa: Y015
+    @_typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__grant) -> _WhichOneofReturnType__grant | None: ...
+    @_typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__value) -> _WhichOneofReturnType__value | None: ...
+
+Global___LockedRow: _TypeAlias = LockedRow  # noqa: Y015
+
+@_typing.final
+class LockRowsResponse(_message.Message):
+    """The response of Kv.LockRows."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ROWS_FIELD_NUMBER: _builtins.int
+    BLOCKERS_FIELD_NUMBER: _builtins.int
+    TIMESTAMP_FIELD_NUMBER: _builtins.int
+    BARRIER_FIELD_NUMBER: _builtins.int
+    ONLY_BEHIND_FIELD_NUMBER: _builtins.int
+    timestamp: _builtins.int
+    """A snapshot timestamp that shows the commits of all who held the keys before."""
+    barrier: _builtins.int
+    """The barrier: see Kv.RaiseBarrier."""
+    only_behind: _builtins.bool
+    """The blockers hold no such lock, and are only ahead in the queue."""
+    @_builtins.property
+    def rows(self) -> _containers.RepeatedCompositeFieldContainer[Global___LockedRow]:
+        """The results for the first keys. Ask again for the others."""
+
+    @_builtins.property
+    def blockers(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
+        """The sessions whose locks are in the way of the next key, if that is why the call has ended there."""
+
+    def __init__(
+        self,
+        *,
+        rows: _abc.Iterable[Global___LockedRow] | None = ...,
+        blockers: _abc.Iterable[_builtins.int] | None = ...,
+        timestamp: _builtins.int = ...,
+        barrier: _builtins.int = ...,
+        only_behind: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "blockers", b"blockers", "only_behind", b"only_behind", "rows", b"rows", "timestamp", b"timestamp"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LockRowsResponse: _TypeAlias = LockRowsResponse  # noqa: Y015
+
+@_typing.final
+class Held(_message.Message):
+    """The test that a row lock has been held ever since it was granted. The other locks of its session then do not stop the
+    write either.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    GRANT_FIELD_NUMBER: _builtins.int
+    MODE_FIELD_NUMBER: _builtins.int
+    STAYS_FIELD_NUMBER: _builtins.int
+    grant: _builtins.int
+    """The grant."""
+    mode: Global___LockMode.ValueType
+    """Its mode. Required."""
+    stays: _builtins.bool
+    """The lock outlasts the write. Otherwise it ends if the write takes effect."""
+    def __init__(
+        self,
+        *,
+        grant: _builtins.int = ...,
+        mode: Global___LockMode.ValueType = ...,
+        stays: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["grant", b"grant", "mode", b"mode", "stays", b"stays"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Held: _TypeAlias = Held  # noqa: Y015
+
+@_typing.final
+class GrantedLock(_message.Message):
+    """A row lock that was granted."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    GRANT_FIELD_NUMBER: _builtins.int
+    key: _builtins.bytes
+    """The key."""
+    grant: _builtins.int
+    """The grant."""
+    def __init__(
+        self,
+        *,
+        key: _builtins.bytes = ...,
+        grant: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["grant", b"grant", "key", b"key"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GrantedLock: _TypeAlias = GrantedLock  # noqa: Y015
+
+@_typing.final
+class RenewLocksRequest(_message.Message):
+    """The request of Kv.RenewLocks."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LOCKS_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    @_builtins.property
+    def locks(self) -> _containers.RepeatedCompositeFieldContainer[Global___GrantedLock]:
+        """The locks, best in the order of their keys. As many as a write may have operations."""
+
+    def __init__(
+        self,
+        *,
+        locks: _abc.Iterable[Global___GrantedLock] | None = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["keyspace", b"keyspace", "locks", b"locks"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewLocksRequest: _TypeAlias = RenewLocksRequest  # noqa: Y015
+
+@_typing.final
+class RenewLocksResponse(_message.Message):
+    """The response of Kv.RenewLocks."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    class _Renewal:
+        ValueType = _typing.NewType("ValueType", _builtins.int)
+        V: _TypeAlias = ValueType  # noqa: Y015
+
+    class _RenewalEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[RenewLocksResponse._Renewal.ValueType], _builtins.type):
+        DESCRIPTOR: _descriptor.EnumDescriptor
+        RENEWAL_LOST: RenewLocksResponse._Renewal.ValueType  # 0
+        """It has ended."""
+        RENEWAL_HELD: RenewLocksResponse._Renewal.ValueType  # 1
+        """It is held."""
+        RENEWAL_WANTED: RenewLocksResponse._Renewal.ValueType  # 2
+        """It is held, and others wait for it."""
+
+    class Renewal(_Renewal, metaclass=_RenewalEnumTypeWrapper):
+        """What has become of a lock."""
+
+    RENEWAL_LOST: RenewLocksResponse.Renewal.ValueType  # 0
+    """It has ended."""
+    RENEWAL_HELD: RenewLocksResponse.Renewal.ValueType  # 1
+    """It is held."""
+    RENEWAL_WANTED: RenewLocksResponse.Renewal.ValueType  # 2
+    """It is held, and others wait for it."""
+
+    RENEWALS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def renewals(self) -> _containers.RepeatedScalarFieldContainer[Global___RenewLocksResponse.Renewal.ValueType]:
+        """The results for the first locks. Ask again for the others."""
+
+    def __init__(
+        self,
+        *,
+        renewals: _abc.Iterable[Global___RenewLocksResponse.Renewal.ValueType] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["renewals", b"renewals"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RenewLocksResponse: _TypeAlias = RenewLocksResponse  # noqa: Y015
+
+@_typing.final
+class UnlockRowsRequest(_message.Message):
+    """The request of Kv.UnlockRows."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SESSION_FIELD_NUMBER: _builtins.int
+    FIRST_NUMBER_FIELD_NUMBER: _builtins.int
+    END_NUMBER_FIELD_NUMBER: _builtins.int
+    KEY_FIELD_NUMBER: _builtins.int
+    KEYSPACE_FIELD_NUMBER: _builtins.int
+    session: _builtins.int
+    """The session."""
+    first_number: _builtins.int
+    """The lowest `number` of the locks to end."""
+    end_number: _builtins.int
+    """The `number` after the highest one."""
+    key: _builtins.bytes
+    """A key of the range."""
+    keyspace: _builtins.str
+    """Reserved. Must be empty."""
+    def __init__(
+        self,
+        *,
+        session: _builtins.int = ...,
+        first_number: _builtins.int = ...,
+        end_number: _builtins.int = ...,
+        key: _builtins.bytes = ...,
+        keyspace: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["end_number", b"end_number", "first_number", b"first_number", "key", b"key", "keyspace", b"keyspace", "session", b"session"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___UnlockRowsRequest: _TypeAlias = UnlockRowsRequest  # noqa: Y015
+
+@_typing.final
+class UnlockRowsResponse(_message.Message):
+    """The response of Kv.UnlockRows."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RESUME_FIELD_NUMBER: _builtins.int
+    resume: _builtins.bytes
+    """Where the next range begins. Absent if no keys of SQL follow."""
+    def __init__(
+        self,
+        *,
+        resume: _builtins.bytes | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_resume", b"_resume", "resume", b"resume"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__resume: _TypeAlias = _typing.Literal["resume"]  # noqa: Y015
+    _WhichOneofArgType__resume: _TypeAlias = _typing.Literal["_resume", b"_resume"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__resume) -> _WhichOneofReturnType__resume | None: ...
+
+Global___UnlockRowsResponse: _TypeAlias = UnlockRowsResponse  # noqa: Y015
+
+@_typing.final
 class BatchRequest(_message.Message):
     """A group of requests on a Batch stream. It does not matter how requests are grouped."""
 
@@ -2091,6 +2555,9 @@ class BatchItem(_message.Message):
     ETCD_FIELD_NUMBER: _builtins.int
     STAGE_FIELD_NUMBER: _builtins.int
     RESOLVE_FIELD_NUMBER: _builtins.int
+    LOCK_ROWS_FIELD_NUMBER: _builtins.int
+    RENEW_LOCKS_FIELD_NUMBER: _builtins.int
+    UNLOCK_ROWS_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """Chosen by the client to match the result to the request. Must be unique among the unanswered requests of the
     stream.
@@ -2181,6 +2648,18 @@ class BatchItem(_message.Message):
     def resolve(self) -> Global___ResolveRequest:
         """Calls Kv.Resolve."""
 
+    @_builtins.property
+    def lock_rows(self) -> Global___LockRowsRequest:
+        """Calls Kv.LockRows."""
+
+    @_builtins.property
+    def renew_locks(self) -> Global___RenewLocksRequest:
+        """Calls Kv.RenewLocks."""
+
+    @_builtins.property
+    def unlock_rows(self) -> Global___UnlockRowsRequest:
+        """Calls Kv.UnlockRows."""
+
     def __init__(
         self,
         *,
@@ -2207,12 +2686,15 @@ class BatchItem(_message.Message):
         etcd: Global___EtcdCommand | None = ...,
         stage: Global___StageRequest | None = ...,
         resolve: Global___ResolveRequest | None = ...,
+        lock_rows: Global___LockRowsRequest | None = ...,
+        renew_locks: Global___RenewLocksRequest | None = ...,
+        unlock_rows: Global___UnlockRowsRequest | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "lock_rows", b"lock_rows", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "renew_locks", b"renew_locks", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "unlock_rows", b"unlock_rows", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "deadline_millis", b"deadline_millis", "delete", b"delete", "delete_range", b"delete_range", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "lock_rows", b"lock_rows", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "renew_locks", b"renew_locks", "request", b"request", "resolve", b"resolve", "scan", b"scan", "settle", b"settle", "stage", b"stage", "unlock_rows", b"unlock_rows", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve"]  # noqa: Y015
+    _WhichOneofReturnType_request: _TypeAlias = _typing.Literal["get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve", "lock_rows", "renew_locks", "unlock_rows"]  # noqa: Y015
     _WhichOneofArgType_request: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_request) -> _WhichOneofReturnType_request | None: ...
 
@@ -2297,6 +2779,9 @@ class BatchResult(_message.Message):
     ETCD_FIELD_NUMBER: _builtins.int
     STAGE_FIELD_NUMBER: _builtins.int
     RESOLVE_FIELD_NUMBER: _builtins.int
+    LOCK_ROWS_FIELD_NUMBER: _builtins.int
+    RENEW_LOCKS_FIELD_NUMBER: _builtins.int
+    UNLOCK_ROWS_FIELD_NUMBER: _builtins.int
     id: _builtins.int
     """The id that the client gave the request."""
     etcd: _builtins.bytes
@@ -2385,6 +2870,18 @@ class BatchResult(_message.Message):
     def resolve(self) -> Global___ResolveResponse:
         """The response of Kv.Resolve."""
 
+    @_builtins.property
+    def lock_rows(self) -> Global___LockRowsResponse:
+        """The response of Kv.LockRows."""
+
+    @_builtins.property
+    def renew_locks(self) -> Global___RenewLocksResponse:
+        """The response of Kv.RenewLocks."""
+
+    @_builtins.property
+    def unlock_rows(self) -> Global___UnlockRowsResponse:
+        """The response of Kv.UnlockRows."""
+
     def __init__(
         self,
         *,
@@ -2411,12 +2908,15 @@ class BatchResult(_message.Message):
         etcd: _builtins.bytes = ...,
         stage: Global___StageResponse | None = ...,
         resolve: Global___ResolveResponse | None = ...,
+        lock_rows: Global___LockRowsResponse | None = ...,
+        renew_locks: Global___RenewLocksResponse | None = ...,
+        unlock_rows: Global___UnlockRowsResponse | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "keep_alive", b"keep_alive", "lock_rows", b"lock_rows", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "renew_locks", b"renew_locks", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "unlock_rows", b"unlock_rows", "write", b"write"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "write", b"write"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begin", b"begin", "changes", b"changes", "claim", b"claim", "close_session", b"close_session", "conditional_put", b"conditional_put", "delete", b"delete", "delete_range", b"delete_range", "error", b"error", "etcd", b"etcd", "get", b"get", "hold", b"hold", "id", b"id", "keep_alive", b"keep_alive", "lock_rows", b"lock_rows", "open_session", b"open_session", "put", b"put", "raise_barrier", b"raise_barrier", "release_claims", b"release_claims", "release_hold", b"release_hold", "renew_locks", b"renew_locks", "resolve", b"resolve", "result", b"result", "scan", b"scan", "settle", b"settle", "stage", b"stage", "unlock_rows", b"unlock_rows", "write", b"write"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve"]  # noqa: Y015
+    _WhichOneofReturnType_result: _TypeAlias = _typing.Literal["error", "get", "put", "conditional_put", "delete", "delete_range", "scan", "write", "open_session", "hold", "release_hold", "settle", "close_session", "begin", "claim", "release_claims", "changes", "keep_alive", "raise_barrier", "etcd", "stage", "resolve", "lock_rows", "renew_locks", "unlock_rows"]  # noqa: Y015
     _WhichOneofArgType_result: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_result) -> _WhichOneofReturnType_result | None: ...
 
@@ -2451,6 +2951,7 @@ class ErrorDetail(_message.Message):
     SPANS_RANGES_FIELD_NUMBER: _builtins.int
     LOCKED_FIELD_NUMBER: _builtins.int
     LOCKED_BY_FIELD_NUMBER: _builtins.int
+    ROW_LOCKED_FIELD_NUMBER: _builtins.int
     message: _builtins.str
     """Says what is wrong and what to do, for people. The wording may change."""
     @_builtins.property
@@ -2549,6 +3050,12 @@ class ErrorDetail(_message.Message):
         record has changed. `kind` is `busy` then, so that clients which do not know this field retry.
         """
 
+    @_builtins.property
+    def row_locked(self) -> Global___KeyToLock:
+        """RESOURCE_EXHAUSTED. Nothing was done. Another session has a row lock on this key, which the request needs in this
+        mode: queue for it with Kv.LockRows. `kind` is `busy` then, so that clients which do not know this field retry.
+        """
+
     def __init__(
         self,
         *,
@@ -2573,10 +3080,11 @@ class ErrorDetail(_message.Message):
         spans_ranges: Global___SpansRanges | None = ...,
         locked: Global___Locked | None = ...,
         locked_by: Global___LockOwner | None = ...,
+        row_locked: Global___KeyToLock | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "row_locked", b"row_locked", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "message", b"message", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["already_acknowledged", b"already_acknowledged", "busy", b"busy", "deadline_exceeded", b"deadline_exceeded", "denied", b"denied", "disk_reserve", b"disk_reserve", "given_up", b"given_up", "in_the_future", b"in_the_future", "invalid", b"invalid", "kind", b"kind", "locked", b"locked", "locked_by", b"locked_by", "message", b"message", "needs_upgrade", b"needs_upgrade", "no_leader", b"no_leader", "not_leader", b"not_leader", "outcome_unknown", b"outcome_unknown", "row_locked", b"row_locked", "session_expired", b"session_expired", "spans_ranges", b"spans_ranges", "too_large", b"too_large", "too_old", b"too_old", "too_stale", b"too_stale", "wrong_cluster", b"wrong_cluster"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["not_leader", "no_leader", "busy", "invalid", "too_large", "too_old", "in_the_future", "too_stale", "disk_reserve", "session_expired", "already_acknowledged", "deadline_exceeded", "outcome_unknown", "wrong_cluster", "given_up", "needs_upgrade"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015

@@ -160,6 +160,21 @@ class KvStub:
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.SerializeToString,
                 response_deserializer=kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.FromString,
                 _registered_method=True)
+        self.LockRows = channel.unary_unary(
+                '/kvcluster.v1.Kv/LockRows',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.LockRowsRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.LockRowsResponse.FromString,
+                _registered_method=True)
+        self.RenewLocks = channel.unary_unary(
+                '/kvcluster.v1.Kv/RenewLocks',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.RenewLocksRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.RenewLocksResponse.FromString,
+                _registered_method=True)
+        self.UnlockRows = channel.unary_unary(
+                '/kvcluster.v1.Kv/UnlockRows',
+                request_serializer=kvcluster_dot_v1_dot_kv__pb2.UnlockRowsRequest.SerializeToString,
+                response_deserializer=kvcluster_dot_v1_dot_kv__pb2.UnlockRowsResponse.FromString,
+                _registered_method=True)
         self.Batch = channel.stream_stream(
                 '/kvcluster.v1.Kv/Batch',
                 request_serializer=kvcluster_dot_v1_dot_kv__pb2.BatchRequest.SerializeToString,
@@ -358,6 +373,31 @@ class KvServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def LockRows(self, request, context):
+        """For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+        session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+        UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+        a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+        right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RenewLocks(self, request, context):
+        """For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def UnlockRows(self, request, context):
+        """For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Batch(self, request_iterator, context):
         """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
         cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -473,6 +513,21 @@ def add_KvServicer_to_server(servicer, server):
                     servicer.Resolve,
                     request_deserializer=kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.FromString,
                     response_serializer=kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.SerializeToString,
+            ),
+            'LockRows': grpc.unary_unary_rpc_method_handler(
+                    servicer.LockRows,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.LockRowsRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.LockRowsResponse.SerializeToString,
+            ),
+            'RenewLocks': grpc.unary_unary_rpc_method_handler(
+                    servicer.RenewLocks,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.RenewLocksRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.RenewLocksResponse.SerializeToString,
+            ),
+            'UnlockRows': grpc.unary_unary_rpc_method_handler(
+                    servicer.UnlockRows,
+                    request_deserializer=kvcluster_dot_v1_dot_kv__pb2.UnlockRowsRequest.FromString,
+                    response_serializer=kvcluster_dot_v1_dot_kv__pb2.UnlockRowsResponse.SerializeToString,
             ),
             'Batch': grpc.stream_stream_rpc_method_handler(
                     servicer.Batch,
@@ -1068,6 +1123,87 @@ class Kv:
             '/kvcluster.v1.Kv/Resolve',
             kvcluster_dot_v1_dot_kv__pb2.ResolveRequest.SerializeToString,
             kvcluster_dot_v1_dot_kv__pb2.ResolveResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def LockRows(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/LockRows',
+            kvcluster_dot_v1_dot_kv__pb2.LockRowsRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.LockRowsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RenewLocks(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/RenewLocks',
+            kvcluster_dot_v1_dot_kv__pb2.RenewLocksRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.RenewLocksResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def UnlockRows(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/kvcluster.v1.Kv/UnlockRows',
+            kvcluster_dot_v1_dot_kv__pb2.UnlockRowsRequest.SerializeToString,
+            kvcluster_dot_v1_dot_kv__pb2.UnlockRowsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -125,6 +125,17 @@ class KvStub:
     """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
     `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
     """
+    LockRows: _grpc.UnaryUnaryMultiCallable[_kv_pb2.LockRowsRequest, _kv_pb2.LockRowsResponse]
+    """For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+    session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+    UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+    a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+    right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+    """
+    RenewLocks: _grpc.UnaryUnaryMultiCallable[_kv_pb2.RenewLocksRequest, _kv_pb2.RenewLocksResponse]
+    """For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry."""
+    UnlockRows: _grpc.UnaryUnaryMultiCallable[_kv_pb2.UnlockRowsRequest, _kv_pb2.UnlockRowsResponse]
+    """For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry."""
     Batch: _grpc.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
     cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -227,6 +238,17 @@ class KvAsyncStub(KvStub):
     """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
     `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
     """
+    LockRows: _aio.UnaryUnaryMultiCallable[_kv_pb2.LockRowsRequest, _kv_pb2.LockRowsResponse]  # type: ignore[assignment]
+    """For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+    session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+    UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+    a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+    right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+    """
+    RenewLocks: _aio.UnaryUnaryMultiCallable[_kv_pb2.RenewLocksRequest, _kv_pb2.RenewLocksResponse]  # type: ignore[assignment]
+    """For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry."""
+    UnlockRows: _aio.UnaryUnaryMultiCallable[_kv_pb2.UnlockRowsRequest, _kv_pb2.UnlockRowsResponse]  # type: ignore[assignment]
+    """For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry."""
     Batch: _aio.StreamStreamMultiCallable[_kv_pb2.BatchRequest, _kv_pb2.BatchResponse]  # type: ignore[assignment]
     """Carries many requests on one stream. Each gets its own result, in any order. If the metadata of the call has a
     cluster id under "kvcluster-cluster", nodes of any other cluster reject the stream and execute nothing on it.
@@ -452,6 +474,35 @@ class KvServicer(metaclass=_abc_1.ABCMeta):
         """For kv-sql: turns a page of an owner's intents into versions, or discards them, as its record says. Fails with
         `locked_by` while the owner is open. Takes the right to read and to write the span and the record. Safe to retry.
         """
+
+    @_abc_1.abstractmethod
+    def LockRows(
+        self,
+        request: _kv_pb2.LockRowsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.LockRowsResponse, _abc.Awaitable[_kv_pb2.LockRowsResponse]]:
+        """For kv-sql: locks keys of SQL in the memory of their leader, and returns their newest values. A write of another
+        session that meets such a lock fails with `row_locked`. A lock ends with a Write that tests it with `held`, with
+        UnlockRows, or ten seconds after it was last renewed. A crash of the leader may lose it, so nothing counts as done under
+        a lock until `held` or RenewLocks has vouched for it. Fails with `locked_by` if a staged lock is in the way. Takes the
+        right to read and to write all keys of SQL, as do the next two calls. Safe to retry.
+        """
+
+    @_abc_1.abstractmethod
+    def RenewLocks(
+        self,
+        request: _kv_pb2.RenewLocksRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.RenewLocksResponse, _abc.Awaitable[_kv_pb2.RenewLocksResponse]]:
+        """For kv-sql: keeps row locks from expiring, and tells whether they are still held. Safe to retry."""
+
+    @_abc_1.abstractmethod
+    def UnlockRows(
+        self,
+        request: _kv_pb2.UnlockRowsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_kv_pb2.UnlockRowsResponse, _abc.Awaitable[_kv_pb2.UnlockRowsResponse]]:
+        """For kv-sql: ends row locks in one range, and leaves the queues for them. Safe to retry."""
 
     @_abc_1.abstractmethod
     def Batch(

@@ -45,7 +45,9 @@ fn with_clients(test: impl AsyncFnOnce(&Site, [Client; 3])) {
             "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)",
         )
         .await;
-        test(site, clients).await;
+        let has_ended =
+            matches!(select(pin!(test(site, clients)), pin!(site.sleep(60))).await, Either::Left(_));
+        assert!(has_ended, "a statement waits for ever");
         site.sleep(5).await;
         assert_eq!(Vec::from_iter(site.cluster.state().row_locks.keys().cloned()), [""; 0], "locks are left");
     });

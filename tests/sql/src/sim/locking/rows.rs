@@ -7,11 +7,8 @@ use crate::sim::pair::{failed, rows};
 
 pub fn changed_row_is_rechecked() {
     with_clients(async |site, [mut a, mut b, _]| {
-        rows(
-            &mut a,
-            "CREATE INDEX ON t (n); BEGIN; UPDATE t SET n = 1 WHERE id = 1; DELETE FROM t WHERE id = 2",
-        )
-        .await;
+        rows(&mut a, "CREATE INDEX ON t (n)").await;
+        rows(&mut a, "BEGIN; UPDATE t SET n = 1 WHERE id = 1; DELETE FROM t WHERE id = 2").await;
         let response =
             behind(site, (&mut b, "UPDATE t SET n = n + 10 WHERE n = 0 RETURNING id"), (&mut a, "COMMIT"))
                 .await;
