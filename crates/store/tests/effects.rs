@@ -649,5 +649,5 @@ fn the_samples_cover_every_kind() {
         assert_eq!(decoded(&bytes), Ok(effects), "{name}");
     }
     kinds.dedup();
-    assert_eq!(kinds, Vec::from_iter((1..=31).chain(35..=38)));
+    assert_eq!(kinds, Vec::from_iter((1..=31).chain(35..=39)));
 }

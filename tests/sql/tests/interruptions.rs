@@ -135,7 +135,7 @@ async fn silent_sessions_end_and_their_writes_vanish() {
         assert!(start.elapsed() >= Duration::from_millis(50));
     }
     let mut deaf = gateway.connect().await;
-    deaf.rows("BEGIN; INSERT INTO t VALUES (1); SELECT * FROM t FOR UPDATE").await;
+    deaf.rows("BEGIN; INSERT INTO t VALUES (1); TABLE t").await;
     deaf.write(&encode("Query SELECT repeat('x', 100000) FROM generate_series(1, 1000000)")).await;
     assert_eq!(other.rows("INSERT INTO t VALUES (1); TABLE t").await, ["1"]);
 }

@@ -27,6 +27,11 @@ const CASES: &[(&str, &[&str])] = &[
     ("DELETE FROM closed.t", &["USAGE ON SCHEMA closed"]),
     ("CREATE TEMP VIEW w AS TABLE closed.t", &["USAGE ON SCHEMA closed"]),
     ("SELECT FROM t FOR UPDATE", &["SELECT ON t", "UPDATE ON t"]),
+    ("LOCK t IN ACCESS SHARE MODE", &["SELECT ON t"]),
+    ("LOCK t IN ROW EXCLUSIVE MODE", &["INSERT ON t"]),
+    ("LOCK t", &["UPDATE ON t"]),
+    ("LOCK v", &["DELETE ON v"]),
+    ("LOCK closed.t IN ACCESS SHARE MODE", &["USAGE ON SCHEMA closed"]),
     ("INSERT INTO t VALUES (2) ON CONFLICT DO NOTHING", &["INSERT ON t"]),
     ("INSERT INTO t VALUES (2) RETURNING *", &["INSERT ON t", "SELECT ON t"]),
     (

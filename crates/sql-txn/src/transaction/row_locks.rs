@@ -385,6 +385,10 @@ impl Transaction {
     /// Waits until a lock no longer stops its commit. It keeps a row's lock for the next try.
     pub(super) async fn await_obstacle(&mut self, obstacle: Obstacle) -> Result<()> {
         self.release_claims();
+        // What stops it may be the next holder of a lock that it has lost. Waiting for that one could be a deadlock.
+        if self.is_weak() && self.has_locks() {
+            self.vouch_for_locks(None).await?;
+        }
         // Holding one such lock while waiting for another could be a deadlock that no statement has asked for. But in the
         // end it has to, or the holders of two busy rows could keep it out for ever.
         self.stops += 1;

@@ -119,12 +119,14 @@ impl Transaction {
         let (mut patience, mut left) = (Duration::ZERO, own.lock.unwrap_or(Duration::MAX));
         loop {
             patience += database.limits().silence / PATIENCE;
-            let timeouts = Timeouts { lock: Some(patience.min(left)), ..own };
+            let (before, timeouts) = (self.mark(), Timeouts { lock: Some(patience.min(left)), ..own });
             match self.take_table_within(table, TableMode::ShareRowExclusive, IfLocked::Wait, timeouts).await
             {
                 Err(error) if error.state == SqlState::LOCK_NOT_AVAILABLE && patience < left => {}
                 result => return result,
             }
+            self.unlock_after(before);
+            self.locker().0.settle().await;
             let pause = (patience * PAUSE).min(left - patience);
             database.sleep(pause).await;
             left -= patience + pause;

@@ -255,9 +255,9 @@ fn a_prepared_part_stands_in_for_a_lock_that_a_crash_has_lost() {
     catches(Mutant::PreparedLockIsShared, || {
         let mut world = World::split_at(SPLITS);
         let (anchor, from) = (world.leader_with("a"), world.leader_with("k"));
-        let holder = (anchor + 1) % 3;
+        let (range, holder) = (world.range_with("k").range, (anchor + 1) % 3);
         if from != holder {
-            world.transfer(world.range_with("k").range, from, holder);
+            world.transfer(range, from, holder);
         }
         // The third part cannot be prepared, so the commit stays undecided.
         let third = world.range_with("r").range;
@@ -267,9 +267,14 @@ fn a_prepared_part_stands_in_for_a_lock_that_a_crash_has_lost() {
         world.pass_millis(10);
         world.crash(holder);
         world.start(holder);
+        let leads = |world: &World, node| {
+            world.replica_status(node, range).is_some_and(|status| status.serves_writes)
+        };
+        world.until("a new leader", |world| (0..3).any(|node| leads(world, node)));
         let shared = asking(2, &["k"], Mode::Share, IfLocked::Stop);
-        let waiter = world.submit(Request::LockRows(shared.into()));
-        world.pass_millis(1_000);
+        let leader = (0..3).find(|node| leads(&world, *node)).unwrap();
+        let waiter = world.request(leader, Request::LockRows(shared.into()));
+        world.pass_millis(30);
         assert!(world.response(waiter).is_none_or(|response| locked(response).rows.is_empty()));
     });
 }

@@ -115,6 +115,17 @@ pub fn serializable_waiter_sees_what_the_holder_has_committed() {
 }
 
 #[test]
+fn commit_does_not_wait_for_the_next_holder_of_its_lost_lock() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "BEGIN; UPDATE t SET n = 1").await;
+        site.cluster.state().row_locks.crash(keys::TABLES);
+        rows(&mut b, "BEGIN; UPDATE t SET n = 2").await;
+        assert_eq!(a.run("COMMIT", None).await, failed("40001"));
+        rows(&mut b, "COMMIT").await;
+    });
+}
+
+#[test]
 fn savepoint_and_error_release_locks() {
     with_clients(async |_, [mut a, mut b, _]| {
         let free = "SELECT id FROM t FOR UPDATE SKIP LOCKED";
