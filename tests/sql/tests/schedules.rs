@@ -22,7 +22,7 @@ async fn sessions_wait_and_see_as_in_postgresql() {
     let oracle = Oracle::start().await;
     oracle.postgres.connect().await.rows("CREATE DATABASE app").await;
     oracle.gateway.connect().await.rows("CREATE DATABASE app").await;
-    for entry in Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules").read_dir().unwrap() {
+    for entry in Path::new("schedules").read_dir().unwrap() {
         let schedule = entry.unwrap().path();
         let (expected, got) = tokio::join!(
             output(&schedule, oracle.postgres.address),

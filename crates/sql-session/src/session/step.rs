@@ -262,7 +262,7 @@ impl Session {
     /// retry `40001`, and may not know `40P01`.
     fn adapt_to_floor(&self, error: &Error) -> Option<Error> {
         let values = &self.state.settings.current;
-        let mut adapted = Some(error).filter(|_| !values.rules.has_weak_neighbours)?.clone();
+        let mut adapted = (!values.rules.has_weak_neighbours).then(|| error.clone())?;
         if adapted.state == SqlState::DEADLOCK_DETECTED {
             adapted = adapted.with_state(SqlState::SERIALIZATION_FAILURE);
         } else if adapted.state.is_conflict() && values.is_level_raised {
