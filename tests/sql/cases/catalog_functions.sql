@@ -27,6 +27,7 @@ SELECT pg_get_serial_sequence('nowhere.parent', 'id');
 SELECT format_type(1042, -1), format_type(1042, NULL), format_type(1014, -1), format_type(1042, 7), format_type(1015, 9), format_type(1700, 655366), format_type(1184, 3), format_type(18, NULL), format_type(0, NULL), format_type(9, NULL), format_type(NULL, 1), format_type(2277, NULL);
 SELECT format_type(1043, 0), format_type(1700, 2), format_type(1083, 2147483647) IS NULL;
 SELECT pg_get_function_result(oid), pg_get_function_arguments(oid) FROM pg_proc WHERE proname IN ('format_type', 'array_in');
+SELECT oidvectortypes(proargtypes), oidvectortypes(''), oidvectortypes('1007 1043 7') FROM pg_proc WHERE proname = 'format_type';
 
 -- The pretty form keeps some parentheses that are not needed.
 CREATE TABLE checked (a int, b int, t text, v varchar(5), f bool, r int[], "(AND)" int,

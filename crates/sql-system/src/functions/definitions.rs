@@ -1,7 +1,7 @@
 //! The functions that return objects as SQL.
 
 use sql_catalog::Object;
-use sql_functions::{Body, Call, Function};
+use sql_functions::{Body, Call, Function, Slot};
 use sql_types::{Oid, Result, Scalar, Type, Value, bail};
 
 use super::{BOOL, INT4, OID, TEXT, null, oid, stable};
@@ -13,6 +13,7 @@ use crate::table::{Cell, NULL};
 
 pub(super) static FUNCTIONS: &[Function] = &[
     stable("format_type", &[OID, INT4], TEXT, format_type).called_on_null(),
+    stable("oidvectortypes", &[Slot::Is(Type::OIDVECTOR)], TEXT, type_names),
     stable("pg_get_expr", &[TEXT, OID], TEXT, expression),
     stable("pg_get_expr", &[TEXT, OID, BOOL], TEXT, expression),
     stable("pg_get_indexdef", &[OID], TEXT, index),
@@ -49,6 +50,13 @@ fn type_name(lookup: Lookup<'_>, id: Oid) -> String {
     (lookup.type_with_id(id).map(|ty| lookup.type_name(ty)))
         .or_else(|| Some(lookup.relation_name(relation()?)))
         .unwrap_or_else(|| pseudo_type_name(id).unwrap_or(if id == 0 { "-" } else { "???" }).to_owned())
+}
+
+fn type_names(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
+    let name = |id| Ok(type_name(Lookup::of(call.environment), oid(id)?));
+    Ok(Value::text(
+        arguments[0].as_array()?.elements.iter().map(name).collect::<Result<Vec<_>>>()?.join(", "),
+    ))
 }
 
 fn format_type(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
