@@ -6,15 +6,15 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use imbl::OrdMap;
-use sql_catalog::{Catalog, SearchPath};
+use sql_catalog::{Catalog, Name, SearchPath};
 use sql_functions::{
     Activity, Environment, Pause, PreparedStatement, SessionLock, Setting, Signal, Topic, Waiting,
 };
 use sql_spill::{Host, Workspace};
-use sql_system::Namespace;
+use sql_system::{Found, Namespace};
 use sql_txn::Locker;
 use sql_types::datetime::Timestamp;
-use sql_types::{Budget, Context, Notice, Oid, Reservation, Result, Value};
+use sql_types::{Budget, Context, Notice, Oid, Reservation, Result, Value, bail};
 
 use crate::inputs::Inputs;
 use crate::large_values::LargeValues;
@@ -91,6 +91,17 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
+    /// Looks up the relation of a utility statement. It fails if the name has a schema that does not exist.
+    pub(crate) fn find_relation(&self, name: &Name) -> Result<Option<Found>> {
+        let (catalog, path) = (self.catalog(), self.search_path());
+        match (sql_system::find_relation(catalog, path, name)?, &name.schema) {
+            (None, Some(schema)) if catalog.schema_named(schema, path).is_none() => {
+                bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
+            }
+            (found, _) => Ok(found),
+        }
+    }
+
     /// Returns the budget that the statement reserves memory from.
     pub fn budget(&self) -> &Budget {
         self.cursor_budget.as_ref().unwrap_or(&self.identity.budget)

@@ -56,7 +56,7 @@ impl Session {
     fn target(&mut self, statement: &CopyStmt, relation: &RangeVar) -> Result<Target> {
         let scope = self.scope()?;
         let (name, catalog) = (sql_bind::relation_name(relation, &scope)?, scope.catalog());
-        let (schema, id, all) = match sql_system::find_relation(catalog, scope.search_path(), &name)? {
+        let (schema, id, all) = match scope.find_relation(&name)? {
             Some(Found::User(Kind::Table, id)) => {
                 let table = catalog.table(id)?;
                 (
@@ -74,12 +74,7 @@ impl Session {
             Some(Found::User(..)) => {
                 bail!(WRONG_OBJECT_TYPE, "cannot copy \"{}\", which is not a table", name.name)
             }
-            None => match &name.schema {
-                Some(schema) if catalog.schema_named(schema, scope.search_path()).is_none() => {
-                    bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
-                }
-                _ => bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", name.name),
-            },
+            None => bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", name.name),
         };
         let mut columns = Vec::new();
         for node in &statement.attlist {

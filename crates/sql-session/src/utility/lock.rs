@@ -26,15 +26,12 @@ impl Session {
         for node in &statement.relations {
             let NodeEnum::RangeVar(name) = contents(node)? else { continue };
             let name = sql_bind::relation_name(name, &scope)?;
-            let id = match (sql_system::find_relation(catalog, scope.search_path(), &name)?, &name.schema) {
+            let id = match (scope.find_relation(&name)?, &name.schema) {
                 (Some(Found::User(Kind::Table | Kind::View, id)), _) => id,
                 (Some(Found::User(..)), _) => {
                     bail!(WRONG_OBJECT_TYPE, "cannot lock relation \"{}\"", name.name)
                 }
                 (Some(Found::System(_)), _) => return Err(Error::unsupported("locking a system table")),
-                (None, Some(schema)) if catalog.schema_named(schema, scope.search_path()).is_none() => {
-                    bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
-                }
                 (None, Some(schema)) => {
                     bail!(UNDEFINED_TABLE, "relation \"{schema}.{}\" does not exist", name.name)
                 }
@@ -88,7 +85,7 @@ pub(super) fn altered_table(node: &Node, scope: &Scope) -> Result<Option<Oid>> {
     };
     let Some(relation) = relation else { return Ok(None) };
     let name = sql_bind::relation_name(relation, scope)?;
-    Ok(match sql_system::find_relation(scope.catalog(), scope.search_path(), &name)? {
+    Ok(match scope.find_relation(&name)? {
         Some(Found::User(Kind::Table, id)) => Some(id),
         _ => None,
     })

@@ -93,15 +93,10 @@ impl Session {
 fn check_exists(relation: &VacuumRelation, scope: &Scope) -> Result<()> {
     let name = relation.relation.as_ref().ok_or_else(|| Error::internal("a relation has no name"))?;
     let (name, catalog) = (sql_bind::relation_name(name, scope)?, scope.catalog());
-    let table = match sql_system::find_relation(catalog, scope.search_path(), &name)? {
+    let table = match scope.find_relation(&name)? {
         Some(Found::User(Kind::Table, id)) => catalog.table(id)?,
         Some(_) => return Ok(()),
-        None => match &name.schema {
-            Some(schema) if catalog.schema_named(schema, scope.search_path()).is_none() => {
-                bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
-            }
-            _ => bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", name.name),
-        },
+        None => bail!(UNDEFINED_TABLE, "relation \"{}\" does not exist", name.name),
     };
     for column in &relation.va_cols {
         let column = constant_text(column)?;
