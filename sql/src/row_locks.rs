@@ -38,6 +38,7 @@ pub fn to_request(request: LockRequest) -> LockRowsRequest {
         Takes::All => kvcluster::Takes::All,
         Takes::Present => kvcluster::Takes::Present,
         Takes::Absent => kvcluster::Takes::Absent,
+        Takes::Unchanged => kvcluster::Takes::Unchanged,
     };
     LockRowsRequest {
         session,
@@ -55,7 +56,7 @@ pub fn to_request(request: LockRequest) -> LockRowsRequest {
 }
 
 pub fn from_response(
-    LockRowsResponse { rows, blockers, timestamp, barrier, only_behind }: LockRowsResponse,
+    LockRowsResponse { rows, blockers, timestamp, barrier, only_behind, deadlock }: LockRowsResponse,
 ) -> Locked {
     let row = |kvcluster::LockedRow { grant, version, value }| LockedRow {
         grant,
@@ -66,6 +67,7 @@ pub fn from_response(
         rows: rows.into_iter().map(row).collect(),
         blockers,
         is_only_behind: only_behind,
+        is_deadlock: deadlock,
         moment: Moment { timestamp, barrier },
     }
 }

@@ -271,6 +271,8 @@ const (
 	LockRowsRequest_TAKES_PRESENT LockRowsRequest_Takes = 1
 	// Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE.
 	LockRowsRequest_TAKES_ABSENT LockRowsRequest_Takes = 2
+	// Those that have a value which was written at or before `since`.
+	LockRowsRequest_TAKES_UNCHANGED LockRowsRequest_Takes = 3
 )
 
 // Enum value maps for LockRowsRequest_Takes.
@@ -279,11 +281,13 @@ var (
 		0: "TAKES_ALL",
 		1: "TAKES_PRESENT",
 		2: "TAKES_ABSENT",
+		3: "TAKES_UNCHANGED",
 	}
 	LockRowsRequest_Takes_value = map[string]int32{
-		"TAKES_ALL":     0,
-		"TAKES_PRESENT": 1,
-		"TAKES_ABSENT":  2,
+		"TAKES_ALL":       0,
+		"TAKES_PRESENT":   1,
+		"TAKES_ABSENT":    2,
+		"TAKES_UNCHANGED": 3,
 	}
 )
 
@@ -4655,7 +4659,9 @@ type LockRowsResponse struct {
 	// The barrier: see Kv.RaiseBarrier.
 	Barrier uint64 `protobuf:"varint,4,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	// The blockers hold no such lock, and are only ahead in the queue.
-	OnlyBehind    bool `protobuf:"varint,5,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	OnlyBehind bool `protobuf:"varint,5,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	// The only blocker that is named waits for this session's own lock on the key. A fair request then does not wait.
+	Deadlock      bool `protobuf:"varint,6,opt,name=deadlock,proto3" json:"deadlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4721,6 +4727,13 @@ func (x *LockRowsResponse) GetBarrier() uint64 {
 func (x *LockRowsResponse) GetOnlyBehind() bool {
 	if x != nil {
 		return x.OnlyBehind
+	}
+	return false
+}
+
+func (x *LockRowsResponse) GetDeadlock() bool {
+	if x != nil {
+		return x.Deadlock
 	}
 	return false
 }
@@ -7737,7 +7750,7 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\a_resume\"I\n" +
 	"\tKeyToLock\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12*\n" +
-	"\x04mode\x18\x02 \x01(\x0e2\x16.kvcluster.v1.LockModeR\x04mode\"\x8a\x04\n" +
+	"\x04mode\x18\x02 \x01(\x0e2\x16.kvcluster.v1.LockModeR\x04mode\"\x9f\x04\n" +
 	"\x0fLockRowsRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12+\n" +
@@ -7755,24 +7768,26 @@ const file_kvcluster_v1_kv_proto_rawDesc = "" +
 	"\bIfLocked\x12\x12\n" +
 	"\x0eIF_LOCKED_WAIT\x10\x00\x12\x12\n" +
 	"\x0eIF_LOCKED_SKIP\x10\x01\x12\x12\n" +
-	"\x0eIF_LOCKED_STOP\x10\x02\";\n" +
+	"\x0eIF_LOCKED_STOP\x10\x02\"P\n" +
 	"\x05Takes\x12\r\n" +
 	"\tTAKES_ALL\x10\x00\x12\x11\n" +
 	"\rTAKES_PRESENT\x10\x01\x12\x10\n" +
-	"\fTAKES_ABSENT\x10\x02\"o\n" +
+	"\fTAKES_ABSENT\x10\x02\x12\x13\n" +
+	"\x0fTAKES_UNCHANGED\x10\x03\"o\n" +
 	"\tLockedRow\x12\x19\n" +
 	"\x05grant\x18\x01 \x01(\x06H\x00R\x05grant\x88\x01\x01\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x19\n" +
 	"\x05value\x18\x03 \x01(\fH\x01R\x05value\x88\x01\x01B\b\n" +
 	"\x06_grantB\b\n" +
-	"\x06_value\"\xb4\x01\n" +
+	"\x06_value\"\xd0\x01\n" +
 	"\x10LockRowsResponse\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.kvcluster.v1.LockedRowR\x04rows\x12\x1a\n" +
 	"\bblockers\x18\x02 \x03(\x06R\bblockers\x12\x1c\n" +
 	"\ttimestamp\x18\x03 \x01(\x04R\ttimestamp\x12\x18\n" +
 	"\abarrier\x18\x04 \x01(\x04R\abarrier\x12\x1f\n" +
 	"\vonly_behind\x18\x05 \x01(\bR\n" +
-	"onlyBehind\"^\n" +
+	"onlyBehind\x12\x1a\n" +
+	"\bdeadlock\x18\x06 \x01(\bR\bdeadlock\"^\n" +
 	"\x04Held\x12\x14\n" +
 	"\x05grant\x18\x01 \x01(\x06R\x05grant\x12*\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x16.kvcluster.v1.LockModeR\x04mode\x12\x14\n" +

@@ -50,6 +50,8 @@ pub enum Takes {
     Present,
     /// Those that have none. It waits for a key that is locked for its deletion.
     Absent,
+    /// Those that have a value which is no later than [`LockRequest::since`].
+    Unchanged,
 }
 
 /// The response to a [`LockRequest`].
@@ -61,6 +63,8 @@ pub struct Locked {
     pub blockers: Vec<u64>,
     /// Whether those are only ahead in the queue.
     pub is_only_behind: bool,
+    /// Whether the only blocker that is named waits for the session's own lock on that key. A fair request then does not wait.
+    pub is_deadlock: bool,
     /// A moment that shows the commits of all who held the keys before.
     pub moment: Moment,
 }

@@ -536,6 +536,8 @@ mutants::mutants! {
     GrantNamesItsLocker,
     /// A leader vouches for row locks without confirming that it still leads.
     RenewsUnconfirmed,
+    /// A grant returns a value whose write is still in flight, and may be lost.
+    GrantShowsWriteInFlight,
     /// A prepared part only shares the keys that it has locked and does not change.
     PreparedLockIsShared,
     /// A row lock is granted although a prepared part has its key.

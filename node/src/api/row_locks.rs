@@ -37,6 +37,7 @@ pub(super) fn lock(asked: v1::LockRowsRequest) -> Result<Request, ErrorDetail> {
         Ok(lock_rows_request::Takes::All) => Takes::All,
         Ok(lock_rows_request::Takes::Present) => Takes::Present,
         Ok(lock_rows_request::Takes::Absent) => Takes::Absent,
+        Ok(lock_rows_request::Takes::Unchanged) => Takes::Unchanged,
         Err(_) => return Err(invalid("takes has a value that this version does not know: use another one")),
     };
     Ok(Request::LockRows(Box::new(LockRows {
@@ -73,7 +74,7 @@ pub(super) fn held(asked: v1::Held) -> Result<Held, ErrorDetail> {
 
 /// Returns the response without its barrier.
 pub(super) fn locked(
-    LockedRows { timestamp, rows, blockers, is_only_behind }: LockedRows,
+    LockedRows { timestamp, rows, blockers, is_only_behind, is_deadlock }: LockedRows,
 ) -> v1::LockRowsResponse {
     let row = |row: LockedRow| v1::LockedRow {
         grant: row.grant.map(|grant| grant.0),
@@ -86,6 +87,7 @@ pub(super) fn locked(
         timestamp: timestamp.0,
         barrier: 0,
         only_behind: is_only_behind,
+        deadlock: is_deadlock,
     }
 }
 

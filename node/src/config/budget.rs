@@ -21,6 +21,8 @@ const MAX_INBOXES: usize = 256 << 20;
 const MAX_WATCHES: usize = 128 << 20;
 const MAX_ETCD_RESPONSE: usize = 1 << 30;
 const MAX_LEASES: usize = 128 << 20;
+/// The least and the most for row locks.
+const ROW_LOCKS: (usize, usize) = (32 << 20, 128 << 20);
 const MAX_RECENT_CHANGES: usize = 32 << 20;
 /// The number of tables that fit on a disk, unless they would be smaller or larger than `TABLE`. Larger tables need
 /// fewer open files, but more free space for compactions.
@@ -54,10 +56,12 @@ pub struct Budget {
     pub uncommitted: usize,
     /// The cache of log entries.
     pub log_cache: usize,
-    /// The unsent events of watches. Like the next two, it is taken from the rest of the memory.
+    /// The unsent events of watches. Like the next three, it is taken from the rest of the memory.
     pub watches: usize,
     /// The tables and timers of leases.
     pub leases: usize,
+    /// The row locks of SQL.
+    pub row_locks: usize,
     /// The lists of recent changes.
     pub recent_changes: usize,
     /// The size of a data table on disk.
@@ -85,6 +89,7 @@ impl Budget {
             log_cache: (memory / 64).min(MAX_LOG_CACHE),
             watches: (memory / 16).min(MAX_WATCHES),
             leases: (memory / 16).min(MAX_LEASES),
+            row_locks: (memory / 16).clamp(ROW_LOCKS.0, ROW_LOCKS.1),
             recent_changes: (memory / 64).min(MAX_RECENT_CHANGES),
             table,
         }

@@ -89,7 +89,7 @@ impl Config {
         Settings {
             raft: Arc::new(self.core(budget)),
             round_trip: self.round_trip.unwrap_or_default(),
-            limits: Limits { lease_bytes: budget.leases, ..self.limits() },
+            limits: Limits { lease_bytes: budget.leases, row_lock_bytes: budget.row_locks, ..self.limits() },
             recent_bytes: budget.recent_changes,
             supported: ClusterVersion::NEWEST,
             compaction: Compaction {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use sql_catalog::keys;
-use sql_types::Result;
+use sql_types::{Error, Result, error};
 
 use super::wait::Blocked;
 use super::{Chore, Locker};
@@ -53,8 +53,8 @@ pub(super) enum Verdict {
     Wait,
     /// The cycle ends if the session stops waiting behind others.
     Overtake,
-    /// The session has to fail. This describes the cycle.
-    Victim(String),
+    /// The session has to fail.
+    Victim(Error),
 }
 
 /// Looks for deadlocks during one wait.
@@ -121,7 +121,7 @@ impl Detector {
             && (newest == Some((due, self.session)) || planted(Mutant::AllAreVictims))
             && !cycle.iter().any(|(_, entry)| entry.is_only_behind)
         {
-            Verdict::Victim(describe(&cycle))
+            Verdict::Victim(deadlock(cycle.iter().map(|(session, _)| *session)))
         } else {
             Verdict::Wait
         })
@@ -169,10 +169,10 @@ impl Drop for Detector {
     }
 }
 
-fn describe(cycle: &Cycle) -> String {
-    let pairs = cycle.iter().zip(cycle.iter().cycle().skip(1));
-    let lines = pairs.map(|((waiter, _), (blocker, _))| {
-        format!("Process {} waits for process {}.", waiter >> 32, blocker >> 32)
-    });
-    Vec::from_iter(lines).join("\n")
+/// Returns the error `40P01` for the sessions of a cycle.
+pub(super) fn deadlock(cycle: impl Iterator<Item = u64> + Clone) -> Error {
+    let pairs = cycle.clone().zip(cycle.cycle().skip(1));
+    let lines = pairs
+        .map(|(waiter, blocker)| format!("Process {} waits for process {}.", waiter >> 32, blocker >> 32));
+    error!(DEADLOCK_DETECTED, "deadlock detected").with_detail(Vec::from_iter(lines).join("\n"))
 }

@@ -13,6 +13,7 @@ use sql_catalog::{IfLocked, RowMode, TableMode};
 use sql_types::{Oid, Result};
 
 use super::advisory::Counts;
+use super::deadlock::deadlock;
 use super::wait::{Blocked, Waiter};
 use super::{Chore, RENEWALS, Release, renew};
 use crate::mutant::{Mutant, planted};
@@ -279,6 +280,9 @@ impl Locker {
             }
             if wish.if_locked == IfLocked::Fail && locked.blockers.iter().any(|session| session >> 32 != 0) {
                 return Ok(None);
+            }
+            if locked.is_deadlock {
+                return Err(deadlock([self.session()].into_iter().chain(locked.blockers)));
             }
             let blocked = Blocked {
                 key: Some(keys[0].clone()),

@@ -131,9 +131,7 @@ impl<'a> Waiter<'a> {
         let is_due = self.waited >= self.timeouts.deadlock;
         // After a failure of the store, the next round looks again.
         match begun.detector.look(&blocked, is_due.then_some(timestamp), self.waited).await {
-            Ok(Verdict::Victim(detail)) => {
-                Err(error!(DEADLOCK_DETECTED, "deadlock detected").with_detail(detail))
-            }
+            Ok(Verdict::Victim(error)) => Err(error),
             verdict => Ok(matches!(verdict, Ok(Verdict::Overtake))),
         }
     }

@@ -28,7 +28,7 @@ impl Transaction {
         let (check, written) = match (wish.takes, wish.since) {
             (Takes::Absent, _) => (Check::Absent, None),
             (Takes::Present, u64::MAX) => (Check::Exists, Some(0)),
-            (Takes::Present, 1..) => (Check::Unchanged, Some(0)),
+            (Takes::Present | Takes::Unchanged, 1..) => (Check::Unchanged, Some(0)),
             _ => (Check::None, None),
         };
         let mut keys = &keys[..keys.len().min(wish.most)];

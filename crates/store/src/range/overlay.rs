@@ -319,6 +319,11 @@ impl Overlay {
         state.leases().len() + self.new_leases
     }
 
+    /// Returns whether the latest change in flight of a key only resolves a lock. Its anchor has committed it for good.
+    pub(super) fn is_resolving(&self, key: &[u8]) -> bool {
+        self.key(key).is_some_and(|pending| self.resolved.contains_key(&pending.index))
+    }
+
     /// Returns whether a change of the key is in flight.
     pub(crate) fn is_changing(&self, key: &[u8]) -> bool {
         self.keys.contains_key(key)

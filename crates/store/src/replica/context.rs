@@ -35,6 +35,8 @@ pub struct Context<'a, L, E> {
     pub busy: usize,
     /// The memory that their leases take.
     pub lease_bytes: usize,
+    /// The memory that their row locks take.
+    pub row_lock_bytes: usize,
     /// The keys and the ids of the replicas on this node.
     pub(crate) key_owners: &'a KeyOwners,
 }

@@ -88,6 +88,7 @@ pub(crate) struct Standing {
     pub(crate) is_merging: bool,
     pub(crate) has_open_install: bool,
     pub(crate) lease_bytes: usize,
+    pub(crate) row_lock_bytes: usize,
     pub(crate) waiting_bytes: usize,
 }
 
@@ -115,6 +116,7 @@ impl Replica {
             is_merging: self.state.merging().is_some(),
             has_open_install: self.group.raft().is_installing(),
             lease_bytes: self.state.lease_bytes(),
+            row_lock_bytes: self.overlay().map_or(0, |overlay| overlay.row_locks.bytes()),
             waiting_bytes: self.waiting_bytes(),
             is_leaderless: self.group.leader().is_none() && votes(),
         }

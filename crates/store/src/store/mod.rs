@@ -171,7 +171,8 @@ impl<L, E> Store<L, E> {
     ) -> Option<T> {
         let Self { disk, settings, peers, outbox, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (user_ranges, busy, lease_bytes)) = (self.oracle.issued(), replicas.sharing());
+        let issued = self.oracle.issued();
+        let RangeCounts { replicas: user_ranges, busy, lease_bytes, row_lock_bytes, .. } = replicas.sharing();
         let (replica, system, key_owners) = replicas.enter(range)?;
         Some(call(
             replica,
@@ -187,6 +188,7 @@ impl<L, E> Store<L, E> {
                 user_ranges,
                 busy,
                 lease_bytes,
+                row_lock_bytes,
                 key_owners,
             },
             outbox,
@@ -197,7 +199,8 @@ impl<L, E> Store<L, E> {
     fn context(&self, now: Now, range: RangeId) -> Context<'_, L, E> {
         let Self { disk, settings, peers, replicas, .. } = self;
         let (log, engine) = (disk.log(), disk.engine());
-        let (issued, (user_ranges, busy, lease_bytes)) = (self.oracle.issued(), replicas.sharing());
+        let issued = self.oracle.issued();
+        let RangeCounts { replicas: user_ranges, busy, lease_bytes, row_lock_bytes, .. } = replicas.sharing();
         let (system, key_owners) = (replicas.system_for(range), replicas.key_owners());
         Context {
             now,
@@ -211,6 +214,7 @@ impl<L, E> Store<L, E> {
             user_ranges,
             busy,
             lease_bytes,
+            row_lock_bytes,
             key_owners,
         }
     }

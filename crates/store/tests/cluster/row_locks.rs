@@ -164,6 +164,37 @@ fn only_a_fair_request_waits_behind_another() {
 }
 
 #[test]
+fn the_second_of_two_upgrades_does_not_wait() {
+    let mut world = World::split_at(SPLITS);
+    let upgrade = |session| LockRows {
+        is_fair: true,
+        ..asking(session, &["k"], Mode::Update, IfLocked::Wait(Duration::ZERO))
+    };
+    for session in [1, 2] {
+        world.try_lock(session, "k", Mode::Share).unwrap();
+    }
+    let outcomes = [3, 1, 2, 1].map(|session| world.lock(upgrade(session)));
+    assert_eq!(outcomes.each_ref().map(|locked| locked.is_deadlock), [false, false, true, false]);
+    assert_eq!(outcomes[2].blockers, [1]);
+}
+
+#[test]
+fn the_locks_of_all_ranges_share_the_memory_of_a_node() {
+    let mut world = World::split_with(SPLITS, |settings| settings.limits.row_lock_bytes = 10_000);
+    let mut fill = |prefix: &str| {
+        let mut is_granted = |number: &u32| {
+            let request = asking(1, &[&format!("{prefix}{number}")], Mode::Update, IfLocked::Stop);
+            world.routed(Request::LockRows(request.into())).is_ok()
+        };
+        (0..1_000).take_while(&mut is_granted).count()
+    };
+    let counts = ["a", "k", "r"].map(&mut fill);
+    assert!(counts[0] > 5 && counts[1] > 5 && counts[2] == 1, "{counts:?}");
+    world.routed(unlock(1, "a")).unwrap();
+    world.grant(2, "s");
+}
+
+#[test]
 fn an_insert_locks_no_key_that_exists_and_waits_for_its_deletion() {
     let mut world = World::split_at(SPLITS);
     world.routed(put("k", "v")).unwrap();
@@ -191,6 +222,32 @@ fn skipping_takes_no_more_than_is_wanted_and_nothing_absent() {
     let rows = world.lock(LockRows { most: 1, takes: Takes::Present, ..asked }).rows;
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.grant.is_some())), [false, false, true]);
     assert!(["j", "l"].iter().all(|key| world.try_lock(3, key, Mode::Update).is_some()));
+}
+
+#[test]
+fn a_request_can_pass_over_the_keys_that_have_changed() {
+    let mut world = World::split_at(SPLITS);
+    world.routed(put("k", "job")).unwrap();
+    let since = world.lock(asking(1, &["j"], Mode::Update, WAIT)).timestamp;
+    world.routed(put("i", "job")).unwrap();
+    let asked = asking(2, &["i", "j", "k"], Mode::Update, IfLocked::Skip);
+    let rows = world.lock(LockRows { takes: Takes::Unchanged, since, ..asked }).rows;
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.grant.is_some())), [false, false, true]);
+}
+
+#[test]
+fn a_grant_shows_no_write_that_may_be_lost() {
+    catches(Mutant::GrantShowsWriteInFlight, || {
+        let mut world = World::split_at(SPLITS);
+        let (range, leader) = (world.range_with("k").range, world.leader_with("k"));
+        world.routed(put("k", "old")).unwrap();
+        world.mute(range);
+        world.request(leader, put("k", "new"));
+        world.pass_millis(1);
+        let token = world.request(leader, Request::LockRows(asking(1, &["k"], Mode::Update, WAIT).into()));
+        world.pass_millis(1);
+        assert!(world.response(token).is_none());
+    });
 }
 
 #[test]

@@ -168,6 +168,7 @@ const IN_SCENARIOS: &[Mutant] = &[
     Mutant::FreezesWithIntents,
     Mutant::LargeCommitBuffered,
     Mutant::RenewsUnconfirmed,
+    Mutant::GrantShowsWriteInFlight,
     Mutant::PreparedLockIsShared,
     Mutant::ExistsPassesRowLocks,
     Mutant::AbortEndsRowLocks,

@@ -81,25 +81,48 @@ impl RowLocks {
     pub fn take(&mut self, request: &LockRequest, count: usize, data: &Data, expires: Duration) -> Locked {
         let LockRequest { session, number, takes, is_fair, is_durable, .. } = *request;
         let moment = Moment { timestamp: data.latest, barrier: data.barrier };
-        let mut locked = Locked { rows: Vec::new(), blockers: Vec::new(), is_only_behind: false, moment };
+        let mut locked = Locked {
+            rows: Vec::new(),
+            blockers: Vec::new(),
+            is_only_behind: false,
+            is_deadlock: false,
+            moment,
+        };
         for (key, mode) in request.keys.iter().take(count) {
             if locked.rows.iter().filter(|row| row.grant.is_some()).count() == request.most {
                 break;
             }
             let (read, entries) = (data.get(key, data.latest), self.by_key.entry(key.clone()).or_default());
-            let is_wanted = takes == Takes::All || read.value.is_some() == (takes == Takes::Present);
+            let is_wanted = match takes {
+                Takes::All => true,
+                Takes::Present => read.value.is_some(),
+                Takes::Absent => read.value.is_none(),
+                Takes::Unchanged => read.value.is_some() && read.written <= Some(request.since),
+            };
             let own = entries
                 .iter()
                 .position(|own| (own.session, own.number, own.mode) == (session, number, *mode));
             let is_deleted =
                 || !in_the_way(entries, (session, number), RowMode::KeyShare, false).0.is_empty();
             let may_wait = own.is_none_or(|own| entries[own].is_queued())
-                && (is_wanted || read.value.is_some() && is_deleted());
+                && (is_wanted || takes == Takes::Absent && is_deleted());
             let (blockers, is_only_behind) = if may_wait {
                 in_the_way(entries, (session, number), *mode, is_fair)
             } else {
                 Default::default()
             };
+            let is_mutual = |other: &&u64| {
+                let mut waiting =
+                    entries.iter().filter(|entry| entry.session == **other && entry.is_queued());
+                let own = entries.iter().filter(|own| own.session == session && own.is_held());
+                waiting.any(|entry| own.clone().any(|own| conflicts(own.mode, entry.mode)))
+            };
+            if let Some(other) = blockers.iter().find(is_mutual).filter(|_| is_fair)
+                && request.on_locked != OnLocked::Skip
+            {
+                (locked.blockers, locked.is_deadlock) = (vec![*other], true);
+                break;
+            }
             let standing = match request.on_locked {
                 _ if blockers.is_empty() => is_wanted.then_some(Standing::Held { is_durable }),
                 OnLocked::Wait(_) if locked.rows.is_empty() => Some(Standing::Queued { is_fair }),

@@ -2155,6 +2155,8 @@ class LockRowsRequest(_message.Message):
         """Those that have a value."""
         TAKES_ABSENT: LockRowsRequest._Takes.ValueType  # 2
         """Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE."""
+        TAKES_UNCHANGED: LockRowsRequest._Takes.ValueType  # 3
+        """Those that have a value which was written at or before `since`."""
 
     class Takes(_Takes, metaclass=_TakesEnumTypeWrapper):
         """Which keys to lock. The others are passed over."""
@@ -2165,6 +2167,8 @@ class LockRowsRequest(_message.Message):
     """Those that have a value."""
     TAKES_ABSENT: LockRowsRequest.Takes.ValueType  # 2
     """Those that have none. A key that has a value counts as locked while another session has it in LOCK_MODE_UPDATE."""
+    TAKES_UNCHANGED: LockRowsRequest.Takes.ValueType  # 3
+    """Those that have a value which was written at or before `since`."""
 
     SESSION_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
@@ -2274,12 +2278,15 @@ class LockRowsResponse(_message.Message):
     TIMESTAMP_FIELD_NUMBER: _builtins.int
     BARRIER_FIELD_NUMBER: _builtins.int
     ONLY_BEHIND_FIELD_NUMBER: _builtins.int
+    DEADLOCK_FIELD_NUMBER: _builtins.int
     timestamp: _builtins.int
     """A snapshot timestamp that shows the commits of all who held the keys before."""
     barrier: _builtins.int
     """The barrier: see Kv.RaiseBarrier."""
     only_behind: _builtins.bool
     """The blockers hold no such lock, and are only ahead in the queue."""
+    deadlock: _builtins.bool
+    """The only blocker that is named waits for this session's own lock on the key. A fair request then does not wait."""
     @_builtins.property
     def rows(self) -> _containers.RepeatedCompositeFieldContainer[Global___LockedRow]:
         """The results for the first keys. Ask again for the others."""
@@ -2296,10 +2303,11 @@ class LockRowsResponse(_message.Message):
         timestamp: _builtins.int = ...,
         barrier: _builtins.int = ...,
         only_behind: _builtins.bool = ...,
+        deadlock: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "blockers", b"blockers", "only_behind", b"only_behind", "rows", b"rows", "timestamp", b"timestamp"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["barrier", b"barrier", "blockers", b"blockers", "deadlock", b"deadlock", "only_behind", b"only_behind", "rows", b"rows", "timestamp", b"timestamp"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

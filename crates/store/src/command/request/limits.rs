@@ -35,6 +35,8 @@ pub struct Limits {
     pub leases: usize,
     /// The memory for all leases of a node. Beyond it, the ranges that it leads refuse puts with a TTL.
     pub lease_bytes: usize,
+    /// The memory for the row locks of all ranges that a node leads, and for their queues.
+    pub row_lock_bytes: usize,
     /// The minimum TTL in milliseconds. A lease has to outlast the failure of a leader.
     pub shortest_ttl_millis: u32,
     /// The maximum TTL in milliseconds.
@@ -61,6 +63,7 @@ impl Default for Limits {
             hold_millis: 24 * 60 * 60 * 1_000,
             leases: 100_000,
             lease_bytes: 128 << 20,
+            row_lock_bytes: 128 << 20,
             shortest_ttl_millis: 2_000,
             longest_ttl_millis: 24 * 60 * 60 * 1_000,
             etcd_keys: 100_000,

@@ -51,6 +51,8 @@ pub enum Takes {
     Present,
     /// Those that have none. It waits for a key that is locked in [`Mode::Update`], which may be about to lose its value.
     Absent,
+    /// Those that have a value which is no later than [`LockRows::since`].
+    Unchanged,
 }
 
 /// What a leader says about a lock that it is asked to renew.
@@ -117,6 +119,8 @@ pub struct LockedRows {
     pub blockers: Vec<u64>,
     /// Whether those hold no such lock, and are only ahead in the queue.
     pub is_only_behind: bool,
+    /// Whether the only blocker that is named waits for the session's own lock on that key. A fair request then does not wait.
+    pub is_deadlock: bool,
 }
 
 /// What has become of one key.

@@ -59,7 +59,9 @@ impl<E: Engine> Evaluator<'_, E> {
             };
             lookup.saw(index, timestamp);
         }
-        Ok(Some(Candidate { found, after: (lookup.depends().on, lookup.timestamp()) }))
+        let is_final = self.overlay.is_resolving(key) || planted(Mutant::GrantShowsWriteInFlight);
+        let index = if is_final { LogIndex::ZERO } else { lookup.depends().on };
+        Ok(Some(Candidate { found, after: (index, lookup.timestamp()) }))
     }
 
     /// Returns the refusal of a write or a stage that meets the row lock of another session.

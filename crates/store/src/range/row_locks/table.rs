@@ -13,9 +13,6 @@ use crate::command::transaction::Keys;
 use crate::mutant::{Mutant, planted};
 use crate::range::RangeState;
 
-/// The limit for the table, in bytes.
-const MAX_BYTES: usize = 32 << 20;
-
 /// How far a lock has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Standing {
@@ -93,6 +90,8 @@ pub(crate) struct RowLocks {
     queued: BTreeSet<Grant>,
     last: Grant,
     bytes: usize,
+    /// It takes no new entries once it has so many bytes.
+    pub(crate) limit: usize,
     /// The last commit that has ended a lock without changing its key. The next holder must see that commit all the same.
     pub(crate) handed_on: (LogIndex, Timestamp),
 }
@@ -109,6 +108,7 @@ impl RowLocks {
             queued: BTreeSet::new(),
             last: Grant(seed.first_chunk().map_or(0, |chunk| u64::from_le_bytes(*chunk) >> 1)),
             bytes: 0,
+            limit: 0,
             handed_on: Default::default(),
         };
         for lock in state.row_locks().cloned() {
@@ -120,6 +120,10 @@ impl RowLocks {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.by_key.is_empty()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(crate) fn is_queued(&self, grant: Grant) -> bool {
@@ -171,6 +175,19 @@ impl RowLocks {
     /// Returns the sessions whose requests are ahead of a fair one.
     pub(crate) fn sessions_ahead(&self, key: &[u8], locker: Locker, mode: Mode) -> impl Iterator<Item = u64> {
         ahead(self.on(key), locker, mode).map(|entry| entry.lock.locker.session)
+    }
+
+    /// Returns a session that holds a key against another one's request, and is itself queued behind that one's lock on it.
+    pub(crate) fn mutual_blocker(&self, key: &[u8], session: u64, mode: Mode) -> Option<u64> {
+        let held_by = |session: u64| {
+            self.on(key).iter().filter(move |entry| entry.is_held() && entry.lock.locker.session == session)
+        };
+        let own = held_by(session).map(|own| own.lock.mode).max()?;
+        let waiting =
+            self.on(key).iter().filter(|entry| entry.is_queued() && entry.conflicts_with(Some(session), own));
+        waiting
+            .map(|entry| entry.lock.locker.session)
+            .find(|other| held_by(*other).any(|entry| entry.lock.mode.conflicts_with(mode)))
     }
 
     /// Gives a lock more time.
@@ -238,7 +255,7 @@ impl RowLocks {
         standing: Standing,
         expires: Time,
     ) -> Option<Grant> {
-        if self.bytes >= MAX_BYTES {
+        if self.bytes >= self.limit {
             return None;
         }
         self.last.0 += 1;

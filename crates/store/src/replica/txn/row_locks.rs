@@ -18,11 +18,13 @@ use crate::replica::{Context, Outbox, Replica, SHORT_MILLIS, StoreFault};
 
 /// The most blockers that a response names.
 const MAX_BLOCKERS: usize = 1_024;
+/// The least and the most that one range may use of the node's memory for row locks, as fractions. With the least, full
+/// ranges cannot keep the locks of tables out of another range.
+const RANGE_SHARE: (usize, usize) = (512, 2);
 /// How many heartbeats a place in a queue is kept for the next request.
 const PLACE_HEARTBEATS: u32 = 10;
 
-const FULL: RequestError =
-    RequestError::Busy { what: "too many rows are locked in this range", delay_millis: 500 };
+const FULL: RequestError = RequestError::Busy { what: "too many rows are locked", delay_millis: 500 };
 const HANDING_OVER: RequestError =
     RequestError::Busy { what: "the leadership is being transferred", delay_millis: SHORT_MILLIS };
 
@@ -70,6 +72,7 @@ impl Replica {
         out: &mut Outbox,
     ) -> Result<Result<(), Refused>, StoreFault> {
         let Request::LockRows(request) = &call.request else { return Ok(Ok(())) };
+        self.limit_row_locks(context);
         let Taken { rows, is_blocked, mut after } = match self.take_rows(context, request)? {
             Ok(taken) => taken,
             Err(refused) => return Ok(Err(refused)),
@@ -78,7 +81,12 @@ impl Replica {
             return Ok(Err(self.not_ready().into()));
         };
         let (mut blockers, mut is_only_behind) = (BTreeSet::new(), false);
-        if let Some((key, mode)) = request.keys.get(rows.len()).filter(|_| is_blocked) {
+        let blocked = request.keys.get(rows.len()).filter(|_| is_blocked);
+        let mutual = blocked
+            .filter(|_| request.is_fair)
+            .and_then(|(key, mode)| table.mutual_blocker(key, request.locker.session, *mode));
+        blockers.extend(mutual);
+        if let Some((key, mode)) = blocked.filter(|_| mutual.is_none()) {
             if let IfLocked::Wait(patience) = request.if_locked
                 && rows.is_empty()
             {
@@ -116,9 +124,24 @@ impl Replica {
         Ok(self.respond_as_leader(
             context,
             call.token,
-            Response::Locked(LockedRows { timestamp, rows, blockers, is_only_behind }),
+            Response::Locked(LockedRows {
+                timestamp,
+                rows,
+                blockers,
+                is_only_behind,
+                is_deadlock: mutual.is_some(),
+            }),
             after.0,
         ))
+    }
+
+    /// Lets the table grow by what is left of the node's memory for row locks.
+    fn limit_row_locks<L, E>(&mut self, context: &Context<'_, L, E>) {
+        let whole = context.settings.limits.row_lock_bytes;
+        if let Some(table) = self.row_locks() {
+            table.limit = (table.bytes() + whole.saturating_sub(context.row_lock_bytes))
+                .clamp(whole / RANGE_SHARE.0, whole / RANGE_SHARE.1);
+        }
     }
 
     /// Locks the keys at the front of a request, as far as it can go without waiting.
@@ -147,11 +170,15 @@ impl Replica {
                     Err(refused) => return Ok(Err(refused)),
                 };
             let Some(table) = self.row_locks() else { break };
-            let is_wanted =
-                request.takes == Takes::All || found.is_some() == (request.takes == Takes::Present);
+            let is_wanted = match request.takes {
+                Takes::All => true,
+                Takes::Present => found.is_some(),
+                Takes::Absent => found.is_none(),
+                Takes::Unchanged => found.as_ref().is_some_and(|found| found.version <= request.since),
+            };
             let turn = if is_wanted {
                 Some(table.take(request, at, now, expires))
-            } else if found.is_some()
+            } else if request.takes == Takes::Absent
                 && table
                     .blockers(&mode.access(key).keys, Mode::KeyShare, Some(request.locker.session))
                     .next()

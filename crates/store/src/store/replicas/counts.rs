@@ -23,6 +23,8 @@ pub struct RangeCounts {
     pub behind: usize,
     /// The memory that the leases of the replicas take.
     pub lease_bytes: usize,
+    /// The same for their row locks.
+    pub row_lock_bytes: usize,
     /// The size of their requests that are parked or wait for a timestamp.
     pub waiting_bytes: usize,
 }
@@ -37,12 +39,14 @@ impl RangeCounts {
     pub(super) fn add(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count += 1);
         self.lease_bytes += standing.lease_bytes;
+        self.row_lock_bytes += standing.row_lock_bytes;
         self.waiting_bytes += standing.waiting_bytes;
     }
 
     pub(super) fn subtract(&mut self, standing: Standing) {
         self.including(standing).for_each(|count| *count -= 1);
         self.lease_bytes -= standing.lease_bytes;
+        self.row_lock_bytes -= standing.row_lock_bytes;
         self.waiting_bytes -= standing.waiting_bytes;
     }
 

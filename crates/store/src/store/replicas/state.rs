@@ -105,9 +105,9 @@ impl Replicas {
         self.user.sorted().filter_map(|(_, (replica, _))| replica.as_deref())
     }
 
-    /// Returns the number of user ranges here, of those that are busy, and the memory of their leases.
-    pub(crate) fn sharing(&self) -> (usize, usize, usize) {
-        (self.counts.replicas, self.counts.busy, self.counts.lease_bytes)
+    /// Returns the counts by which the user ranges here share the budgets of the node.
+    pub(crate) fn sharing(&self) -> RangeCounts {
+        self.counts
     }
 
     /// Returns the size of all requests that are parked or wait for a timestamp.
