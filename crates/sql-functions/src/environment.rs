@@ -83,6 +83,9 @@ pub trait Environment: Send + Sync {
     /// Returns the channels that the session listens on.
     fn channels(&self) -> Vec<String>;
 
+    /// Returns how full the fullest queue of notifications on this gateway is, from 0 to 1.
+    fn notification_queue_usage(&self) -> f64;
+
     /// Starts a pause.
     fn sleep(&self, duration: Duration) -> Pause;
 

@@ -99,6 +99,10 @@ impl Environment for Scope<'_> {
         self.session.channels()
     }
 
+    fn notification_queue_usage(&self) -> f64 {
+        self.session.notification_queue_usage()
+    }
+
     fn sleep(&self, duration: Duration) -> Pause {
         self.session.sleep(duration)
     }

@@ -213,6 +213,10 @@ impl Environment for Scope {
         lock(&self.identity.outbox).channels()
     }
 
+    fn notification_queue_usage(&self) -> f64 {
+        self.identity.gateway.listeners.usage()
+    }
+
     fn sleep(&self, duration: Duration) -> Pause {
         self.identity.client.sleep(duration)
     }

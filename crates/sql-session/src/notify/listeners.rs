@@ -157,6 +157,13 @@ impl Listeners {
         }
     }
 
+    /// Returns how full the fullest inbox is, from 0 to 1.
+    pub fn usage(&self) -> f64 {
+        let state = lock(&self.state);
+        let inboxes = state.channels.values().flat_map(BTreeMap::values);
+        inboxes.map(|inbox| lock(&inbox.queue).memory.bytes()).max().unwrap_or(0) as f64 / INBOX_BYTES as f64
+    }
+
     /// Starts the watch unless it is running. If it is, it has begun before this call, which is early enough.
     pub(super) fn watch_from(&self, timestamp: u64) {
         lock(&self.state).watched_from.get_or_insert(timestamp);

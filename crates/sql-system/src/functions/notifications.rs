@@ -8,6 +8,7 @@ use super::TEXT;
 pub(super) static FUNCTIONS: &[Function] = &[
     Function::scalar("pg_notify", &[TEXT, TEXT], Slot::Is(Type::VOID), notify).volatile().called_on_null(),
     Function::new("pg_listening_channels", &[], TEXT, Body::Set(channels)).stable(),
+    Function::scalar("pg_notification_queue_usage", &[], Slot::Is(Type::FLOAT8), usage).volatile(),
 ];
 
 fn notify(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
@@ -18,4 +19,8 @@ fn notify(call: Call<'_>, arguments: &[Value]) -> Result<Value> {
 
 fn channels(call: Call<'_>, _: &[Value]) -> Result<Rows> {
     Ok(Box::new(call.environment.channels().into_iter().map(|channel| Ok(Value::text(channel)))))
+}
+
+fn usage(call: Call<'_>, _: &[Value]) -> Result<Value> {
+    Ok(Value::Float(call.environment.notification_queue_usage()))
 }
