@@ -149,6 +149,13 @@ impl Access {
         Self { owner, grants: BTreeMap::new() }
     }
 
+    /// Returns whether everybody has at least the privileges that they have in another.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        let is_kept =
+            |(role, had): (&Oid, &Privileges)| self.grants.get(role).is_some_and(|has| *has | *had == *has);
+        self.owner == other.owner && other.grants.iter().all(is_kept)
+    }
+
     /// Returns the same with privileges for everybody.
     #[must_use]
     pub fn public(self, privileges: Privileges) -> Self {

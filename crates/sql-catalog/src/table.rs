@@ -138,6 +138,27 @@ impl Table {
         table
     }
 
+    /// Returns whether a write to it would have been allowed, and have stored and checked the same, with a later descriptor.
+    #[must_use]
+    pub fn is_written_like(&self, later: &Self) -> bool {
+        self == later || later.access.includes(&self.access) && self.for_writers() == later.for_writers()
+    }
+
+    /// Returns it without its comments and privileges, and without whether its older rows have been validated.
+    fn for_writers(&self) -> Self {
+        let mut table =
+            Self { comment: None, access: Access::default(), options: Vec::new(), ..self.clone() };
+        for column in &mut table.columns {
+            (column.comment, column.not_null_comment) = (None, None);
+        }
+        for index in std::iter::once(&mut table.primary).chain(&mut table.indexes) {
+            (index.comment, index.constraint_comment) = (None, None);
+        }
+        table.checks.iter_mut().for_each(|check| (check.validated, check.comment) = (false, None));
+        table.foreign_keys.iter_mut().for_each(|key| (key.validated, key.comment) = (false, None));
+        table
+    }
+
     /// Returns the ids of the values in a whole row: those of the columns, and then the row id if there is one.
     pub fn row_columns(&self) -> impl Iterator<Item = ColumnId> {
         self.columns.iter().map(|column| column.id).chain(self.has_row_id().then_some(Self::ROW_ID))

@@ -87,7 +87,9 @@ impl Execution {
         }
         if is_first && plan.modifies {
             Box::pin(finish_writes(&mut cx)).await?;
-            cx.transaction.end_write();
+            cx.transaction.spare_snapshot();
+        } else if is_first && has_row && plan.is_get() {
+            cx.transaction.spare_snapshot();
         }
         if has_row {
             cx.first_snapshot();

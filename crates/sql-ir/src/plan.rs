@@ -3,7 +3,7 @@
 use sql_catalog::{Requirement, TableMode};
 use sql_types::{Oid, Type};
 
-use crate::{Operator, Output, RowRules};
+use crate::{Expr, Operator, Output, RowRules};
 
 /// How to run a statement. It can run any number of times, with any values of its parameters.
 #[derive(Debug)]
@@ -72,6 +72,15 @@ impl Plan {
             tables: Vec::new(),
             size: 0,
         }
+    }
+
+    /// Returns whether it only returns columns of the row with some primary key.
+    #[must_use]
+    pub fn is_get(&self) -> bool {
+        let root = if let Operator::Limit { input, .. } = &self.root { input } else { &self.root };
+        matches!(root, Operator::Scan(scan) if scan.is_point() && scan.secondary.is_none())
+            && self.subqueries.is_empty()
+            && self.outputs.iter().flatten().all(|output| matches!(output.value, Expr::Var(..)))
     }
 
     /// Returns whether it changes a table, or locks rows.

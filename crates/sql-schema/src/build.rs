@@ -36,7 +36,7 @@ impl Request<'_> {
                 Some(N::CreateTableAsStmt(create)) => create.objtype() == ObjectType::ObjectMatview,
                 Some(N::AlterTableStmt(alter)) => match &alter.cmds[..] {
                     [only] => matches!(&only.node, Some(N::AlterTableCmd(command))
-                        if matches!(command.subtype(), T::AtAddConstraint | T::AtSetNotNull | T::AtValidateConstraint)),
+                        if matches!(command.subtype(), T::AtAddConstraint | T::AtSetNotNull)),
                     _ => false,
                 },
                 _ => false,

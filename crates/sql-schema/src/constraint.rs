@@ -10,8 +10,9 @@ use crate::column::{column, column_text};
 use crate::expression::{bind_check, is_volatile, used_columns};
 use crate::index::{NewIndex, check_no_primary_key};
 use crate::lookup::column_of;
+use crate::mutant::{Mutant, planted};
 use crate::naming::{Rule, check_no_rule, rule_name, rule_named};
-use crate::rows::Scan;
+use crate::rows::{Reading, Scan};
 use crate::syntax::{check_storage, malformed, optional, refuse, required, set_options, strings};
 use crate::{build, expression, foreign_key, index, lookup};
 
@@ -153,7 +154,7 @@ async fn add_check(change: &mut SchemaChange<'_>, table: &Table, constraint: &Co
         id: change.new_ids(1).await?,
     };
     if check.validated {
-        validate_check(change, table, &check).await?;
+        validate_check(change, table, &check, Reading::Tested).await?;
     }
     push_check(change, table.id, check)
 }
@@ -168,13 +169,15 @@ pub(crate) async fn validate_check(
     change: &mut SchemaChange<'_>,
     table: &Table,
     check: &Check,
+    reading: Reading,
 ) -> Result<()> {
     // Writers would evaluate it too, and must see no effects of that.
     let is_volatile = is_volatile(&bind_check(check, table, &change.scope())?);
-    if !is_volatile && build::take_build(change, table, Target::Check(check.clone())).await?.is_some() {
+    let needs_build = !is_volatile && reading == Reading::Tested;
+    if needs_build && build::take_build(change, table, Target::Check(check.clone())).await?.is_some() {
         return Ok(());
     }
-    test_check(change, table, check, Scan::new(change, table)).await
+    test_check(change, table, check, Scan::new(change, table).with(reading)).await
 }
 
 pub(crate) async fn test_check(
@@ -204,11 +207,19 @@ pub(crate) async fn validate(change: &mut SchemaChange<'_>, table: &Table, name:
     if let Rule::Key(_) = rule_named(table, name)? {
         bail!(WRONG_OBJECT_TYPE, "cannot validate constraint \"{name}\" of relation \"{}\"", table.name);
     }
+    // Once a constraint is committed, all writers enforce it. So it holds for good if it holds at the snapshot.
+    let committed = change.transaction().unchanged_catalog().table(table.id).ok().cloned();
+    let reading = |is_enforced: bool| match is_enforced || planted(Mutant::NewConstraintIsSkimmed) {
+        true => Reading::Skimming,
+        false => Reading::Tested,
+    };
     if let Some(check) = table.checks.iter().find(|check| check.name == name && !check.validated) {
-        validate_check(change, table, check).await?;
+        let is_enforced = committed.as_ref().is_some_and(|table| table.checks.contains(check));
+        validate_check(change, table, check, reading(is_enforced)).await?;
     }
     if let Some(key) = table.foreign_keys.iter().find(|key| key.name == name && !key.validated) {
-        foreign_key::validate_foreign_key(change, table, key).await?;
+        let is_enforced = committed.as_ref().is_some_and(|table| table.foreign_keys.contains(key));
+        foreign_key::validate_foreign_key(change, table, key, reading(is_enforced)).await?;
     }
     change.draft_mut().edit_table(table.id, |table| {
         table.checks.iter_mut().for_each(|check| check.validated |= check.name == name);

@@ -14,7 +14,7 @@ use crate::change::SchemaChange;
 use crate::column::column;
 use crate::index::MAX_KEY_COLUMNS;
 use crate::naming::{Rule, rule_name, rule_named};
-use crate::rows::{Scan, key_text};
+use crate::rows::{Reading, Scan, key_text};
 use crate::syntax::{refuse, required, strings};
 use crate::{build, lookup, owner};
 
@@ -56,7 +56,7 @@ pub(crate) async fn add_foreign_key(
     };
     check_key_types(change, table, &key)?;
     if !constraint.skip_validation {
-        validate_foreign_key(change, table, &key).await?;
+        validate_foreign_key(change, table, &key, Reading::Tested).await?;
     }
     change.draft_mut().edit_table(table.id, |table| table.foreign_keys.push(key))?;
     if !parent.referenced_by.contains(&table.id) {
@@ -102,12 +102,15 @@ pub(crate) async fn validate_foreign_key(
     change: &mut SchemaChange<'_>,
     table: &Table,
     key: &ForeignKey,
+    reading: Reading,
 ) -> Result<()> {
     let storage = referenced_index(change, key)?.1.storage;
-    if build::take_build(change, table, Target::ForeignKey(key.clone(), storage)).await?.is_some() {
+    if reading == Reading::Tested
+        && build::take_build(change, table, Target::ForeignKey(key.clone(), storage)).await?.is_some()
+    {
         return Ok(());
     }
-    test_foreign_key(change, table, key, Scan::new(change, table)).await
+    test_foreign_key(change, table, key, Scan::new(change, table).with(reading)).await
 }
 
 fn referenced_index(change: &SchemaChange<'_>, key: &ForeignKey) -> Result<(Arc<Table>, Index)> {
@@ -162,7 +165,10 @@ pub(crate) async fn test_foreign_key(
             return Ok(());
         }
         let wanted = batch.iter().map_while(key_of).collect();
-        let found = change.transaction().expect_present(wanted).await?;
+        let found = match scan.is_skimming() {
+            true => change.transaction().skim_keys(wanted).await?,
+            false => change.transaction().expect_present(wanted).await?,
+        };
         if let Some(row) = batch.get(found.iter().take_while(|found| **found).count()) {
             // The owner of the parent can get here too, by changing the type of its key.
             let text = match owner::require(change, table.id, Privileges::SELECT) {

@@ -7,7 +7,7 @@ use sql_txn::Load;
 use sql_types::Result;
 
 use crate::change::SchemaChange;
-use crate::rows::Scan;
+use crate::rows::{Reading, Scan};
 use crate::{Request, foreign_key};
 
 /// Returns false if the table has changed since the load began, or has got rows.
@@ -21,7 +21,8 @@ pub async fn adopt_load(load: &Arc<Load>, runtime: &mut Runtime<'_>) -> Result<b
     change.draft_mut().move_storage(&old, table.primary.storage)?;
     change.flush()?;
     for key in &table.foreign_keys {
-        foreign_key::test_foreign_key(change, table, key, Scan::new(change, table).untested()).await?;
+        foreign_key::test_foreign_key(change, table, key, Scan::new(change, table).with(Reading::Loaded))
+            .await?;
     }
     Ok(true)
 }

@@ -10,6 +10,8 @@ mutants::mutants! {
     GroupsAreBuiltFromPresent,
     /// A build is published although a writer has reported a violation.
     BuildIgnoresViolation,
+    /// The commit does not test the rows that have validated a constraint, although writers did not know that constraint.
+    NewConstraintIsSkimmed,
     /// Indexes that were filled from a snapshot are used although their table has been rewritten since.
     BackfillIgnoresSchemaChange,
     /// A build catches up only to some moment before writers maintain it.

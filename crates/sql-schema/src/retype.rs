@@ -11,7 +11,7 @@ use sql_types::{Error, Oid, Result, Scalar, Type, bail, error};
 use crate::change::SchemaChange;
 use crate::column::{check_column_type, column};
 use crate::expression::{bind_check, used_columns, without_implicit_casts};
-use crate::rows::Scan;
+use crate::rows::{Reading, Scan};
 use crate::syntax::{check_collation, malformed, required};
 use crate::{constraint, expression, foreign_key, index, rows, sequence};
 
@@ -154,16 +154,16 @@ async fn revalidate(change: &mut SchemaChange<'_>, table: Oid, id: ColumnId) -> 
         constraint::validate_not_null(change, &table, column).await?;
     }
     for check in table.checks.iter().filter(|check| check.validated && check.columns.contains(&id)) {
-        constraint::validate_check(change, &table, check).await?;
+        constraint::validate_check(change, &table, check, Reading::Tested).await?;
     }
     for key in table.foreign_keys.iter().filter(|key| key.validated && key.columns.contains(&id)) {
-        foreign_key::validate_foreign_key(change, &table, key).await?;
+        foreign_key::validate_foreign_key(change, &table, key, Reading::Tested).await?;
     }
     for child in &table.referenced_by {
         let child = change.table(*child)?;
         for key in &child.foreign_keys {
             if key.validated && key.parent == table.id && key.parent_columns.contains(&id) {
-                foreign_key::validate_foreign_key(change, &child, key).await?;
+                foreign_key::validate_foreign_key(change, &child, key, Reading::Tested).await?;
             }
         }
     }

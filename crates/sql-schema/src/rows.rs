@@ -8,7 +8,7 @@ use sql_exec::maintain_view;
 use sql_functions::Environment;
 use sql_ir::{Expr, ViewRules};
 use sql_system::Namespace;
-use sql_txn::{Mark, Page, Span, Transaction};
+use sql_txn::{Mark, Page, Span, Transaction, View};
 use sql_types::text::{self, quote_identifier};
 use sql_types::{Context, Error, Reservation, Result, Value, error};
 
@@ -27,9 +27,18 @@ pub(crate) struct Scan<'t> {
     names: Namespace,
     page: std::vec::IntoIter<(Bytes, Bytes)>,
     rest: Option<Span>,
-    /// Whether the commit tests that the rows are unchanged.
-    is_tested: bool,
+    reading: Reading,
     memory: Reservation,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    /// The commit tests that the rows are unchanged.
+    Tested,
+    /// It does not, because those who change the rows check them too.
+    Skimming,
+    /// It reads stored rows that nobody can change, without the writes of the transaction.
+    Loaded,
 }
 
 impl<'t> Scan<'t> {
@@ -39,7 +48,7 @@ impl<'t> Scan<'t> {
         let rest = has_rows.then(|| Span::prefix(keys::index_prefix(table, &table.primary)));
         let (columns, names, memory) =
             (table.row_columns().collect(), change.scope().names, change.budget().reserve());
-        Self { table, columns, names, page: Vec::new().into_iter(), rest, is_tested: true, memory }
+        Self { table, columns, names, page: Vec::new().into_iter(), rest, reading: Reading::Tested, memory }
     }
 
     /// Reads only some columns.
@@ -52,9 +61,13 @@ impl<'t> Scan<'t> {
         self.set_page(Page { rows, rest: None }).map(|()| self)
     }
 
-    /// Reads rows that nobody can change.
-    pub fn untested(self) -> Self {
-        Self { is_tested: false, ..self }
+    /// Reads in another way than [`Reading::Tested`].
+    pub fn with(self, reading: Reading) -> Self {
+        Self { reading, ..self }
+    }
+
+    pub fn is_skimming(&self) -> bool {
+        self.reading == Reading::Skimming
     }
 
     fn set_page(&mut self, page: Page) -> Result<()> {
@@ -74,9 +87,14 @@ impl<'t> Scan<'t> {
                 return Ok(Some(row));
             }
             let Some(span) = self.rest.take() else { return Ok(None) };
-            self.set_page(match self.is_tested {
-                true => transaction.scan(span, false, PAGE, Mark::LATEST).await?,
-                false => transaction.peek(span, false, PAGE, None).await?,
+            // A validation may take as long as a build.
+            if self.is_skimming() {
+                transaction.workspace().note_progress();
+            }
+            let view = View { is_skimming: self.is_skimming(), ..Mark::LATEST.into() };
+            self.set_page(match self.reading {
+                Reading::Loaded => transaction.peek(span, false, PAGE, None).await?,
+                _ => transaction.scan_in(span, false, PAGE, view).await?,
             })?;
         }
     }

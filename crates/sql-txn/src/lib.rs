@@ -30,8 +30,8 @@ pub use store::{
     Change, ChangesPage, Condition, Event, Limits, Moment, Outcome, Page, Priority, Read, Store, Swap, Write,
 };
 pub use transaction::{
-    Bulk, CachedValues, Deferred, Found, Growth, Isolation, Load, Mark, RowLock, Rules, Statement,
-    Transaction, View,
+    Bulk, CachedValues, ChangeLock, Deferred, Found, Growth, Isolation, Load, Mark, RowLock, Rules,
+    Statement, Transaction, View,
 };
 
 /// Returns the error `40001`, after which a transaction can start over.

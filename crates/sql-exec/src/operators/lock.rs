@@ -16,7 +16,7 @@ use crate::mutant::{Mutant, planted};
 
 /// The most rows that are locked at once.
 const BATCH_ROWS: usize = 256;
-/// `SKIP LOCKED` expects so many rows to be locked by others.
+/// `SKIP LOCKED` expects so many rows to be locked by others, and then twice as many as it has already read.
 const SPARE_ROWS: usize = 16;
 
 pub(super) struct Locking<'p> {
@@ -34,6 +34,8 @@ struct Run {
     last_read: Option<Row>,
     /// How many more rows are needed.
     remaining: usize,
+    /// How many rows it has read.
+    read: usize,
     has_input_ended: bool,
 }
 
@@ -72,6 +74,7 @@ impl<'p> Locking<'p> {
         };
         if run.candidates.is_empty() {
             run.last_read.take().into_iter().for_each(|row| cx.restore(&lock.columns, row));
+            let spare = if spare > 0 { spare.max(2 * run.read) } else { 0 };
             let count = run.most(cx).saturating_add(spare).min(BATCH_ROWS);
             let memory = run.memory.insert(cx.budget.reserve());
             while run.candidates.len() < count
@@ -85,6 +88,7 @@ impl<'p> Locking<'p> {
                     run.candidates.push_back(row);
                 }
             }
+            run.read += run.candidates.len();
             run.last_read = run.candidates.back().filter(|_| !run.has_input_ended).cloned();
         }
         if run.candidates.is_empty() { Ok(()) } else { run.lock_first_candidates(lock, cx).await }
@@ -112,7 +116,7 @@ impl Run {
                 results[0].push(Found::Same);
                 continue;
             }
-            let wish = row_lock(table, self.most(cx), since);
+            let wish = RowLock { has_limit: lock.limit.is_some(), ..row_lock(table, self.most(cx), since) };
             let mut found = cx.transaction.lock_rows(&keys, wish).await?;
             if table.locking.mode == RowMode::KeyShare {
                 for (found, row) in found.iter_mut().zip(&self.candidates) {
@@ -166,6 +170,7 @@ fn row_lock(table: &LockedTable, most: usize, since: u64) -> RowLock<'_> {
         mode: table.locking.mode,
         if_locked: table.locking.if_locked,
         most,
+        has_limit: false,
         since,
         columns: Some(&table.columns),
     }

@@ -140,7 +140,14 @@ impl Reference {
     ) -> Result<()> {
         let (table, wanted) = (&*self.child, BTreeSet::from_iter(wanted.iter().copied()));
         let since = transaction.chosen_snapshot().unwrap_or_default();
-        let lock = RowLock { mode, if_locked: IfLocked::Wait, most: usize::MAX, since, columns: None };
+        let lock = RowLock {
+            mode,
+            if_locked: IfLocked::Wait,
+            most: usize::MAX,
+            has_limit: false,
+            since,
+            columns: None,
+        };
         if mode > RowMode::KeyShare && !found.is_empty() {
             transaction.use_tables(&[(table.id, TableMode::RowExclusive)]).await?;
         }

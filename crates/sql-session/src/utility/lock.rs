@@ -5,6 +5,7 @@ use pg_query::protobuf::{AlterTableType, ConstrType, LockStmt, Node};
 use sql_catalog::{Catalog, IfLocked, Kind, Object, Privileges, TableMode};
 use sql_functions::Environment;
 use sql_system::Found;
+use sql_txn::ChangeLock;
 use sql_types::{Error, Oid, Result, bail};
 
 use super::contents;
@@ -12,6 +13,13 @@ use super::control::needs_block;
 use crate::Session;
 use crate::scope::Scope;
 use crate::session::Block;
+
+/// The commands of `ALTER TABLE` beside which PostgreSQL lets others read and write.
+const WEAK_COMMANDS: [AlterTableType; 3] = [
+    AlterTableType::AtValidateConstraint,
+    AlterTableType::AtSetRelOptions,
+    AlterTableType::AtResetRelOptions,
+];
 
 impl Session {
     pub(super) async fn lock_tables(&mut self, statement: &LockStmt) -> Result<&'static str> {
@@ -76,9 +84,11 @@ fn tables_of(id: Oid, role: Oid, mode: TableMode, catalog: &Catalog) -> Result<V
     Ok(tables)
 }
 
-/// Returns the table of `ALTER TABLE` or `CREATE INDEX`.
+/// Returns the table of `ALTER TABLE` or `CREATE INDEX`, if the statement shuts out its writers.
 pub(super) fn altered_table(node: &Node, scope: &Scope) -> Result<Option<Oid>> {
+    let validates = |command: &Node| matches!(&command.node, Some(NodeEnum::AlterTableCmd(it)) if it.subtype() == AlterTableType::AtValidateConstraint);
     let relation = match &node.node {
+        Some(NodeEnum::AlterTableStmt(statement)) if statement.cmds.iter().all(validates) => None,
         Some(NodeEnum::AlterTableStmt(statement)) => statement.relation.as_ref(),
         Some(NodeEnum::IndexStmt(statement)) => statement.relation.as_ref(),
         _ => None,
@@ -91,28 +101,30 @@ pub(super) fn altered_table(node: &Node, scope: &Scope) -> Result<Option<Oid>> {
     })
 }
 
-/// Returns the mode in which a schema change locks the tables that it changes.
-pub(super) fn mode_of_change(node: &Node, is_alone: bool) -> TableMode {
+/// Returns how a schema change locks the tables whose writers it concerns.
+pub(super) fn lock_of_change(node: &Node, is_alone: bool) -> ChangeLock {
+    let [shuts_out_writers, shuts_out_all] =
+        [TableMode::ShareRowExclusive, TableMode::AccessExclusive].map(ChangeLock::Queued);
     // With other locks, a statement that lets writers pass could be in a deadlock that shows only late.
-    let weakest = if is_alone { TableMode::ShareUpdateExclusive } else { TableMode::ShareRowExclusive };
+    let weakest = if is_alone { ChangeLock::BetweenWriters } else { shuts_out_writers };
     let of_command = |command: &Node| {
-        let Some(NodeEnum::AlterTableCmd(command)) = &command.node else { return TableMode::AccessExclusive };
+        let Some(NodeEnum::AlterTableCmd(command)) = &command.node else { return shuts_out_all };
         match command.def.as_ref().and_then(|def| def.node.as_ref()) {
             Some(NodeEnum::Constraint(key)) if key.contype() == ConstrType::ConstrForeign => {
-                TableMode::ShareRowExclusive
+                shuts_out_writers
             }
-            _ if command.subtype() == AlterTableType::AtValidateConstraint => weakest,
-            _ => TableMode::AccessExclusive,
+            _ if WEAK_COMMANDS.contains(&command.subtype()) => weakest,
+            _ => shuts_out_all,
         }
     };
     match &node.node {
         Some(NodeEnum::AlterTableStmt(statement)) => {
             statement.cmds.iter().map(of_command).fold(weakest, Ord::max)
         }
-        Some(NodeEnum::IndexStmt(statement)) if !statement.concurrent => TableMode::ShareRowExclusive,
-        Some(NodeEnum::DropStmt(statement)) if !statement.concurrent => TableMode::AccessExclusive,
+        Some(NodeEnum::IndexStmt(statement)) if !statement.concurrent => shuts_out_writers,
+        Some(NodeEnum::DropStmt(statement)) if !statement.concurrent => shuts_out_all,
         Some(NodeEnum::TruncateStmt(_) | NodeEnum::RenameStmt(_) | NodeEnum::AlterObjectSchemaStmt(_)) => {
-            TableMode::AccessExclusive
+            shuts_out_all
         }
         _ => weakest,
     }

@@ -154,12 +154,12 @@ impl Session {
         };
         let before = self.transaction()?.mark();
         let result = sql_schema::run(request, &mut self.runtime(&scope)?.0, &mut notices).await;
-        let mode = lock::mode_of_change(&tree.node, self.state.block == Block::None);
+        let wanted = lock::lock_of_change(&tree.node, self.state.block == Block::None);
         let tables = match &result {
-            Ok(sql_schema::Outcome::Done(_)) => self.transaction()?.changed_tables(Some(before), mode),
+            Ok(sql_schema::Outcome::Done(_)) => self.transaction()?.changed_tables(Some(before), wanted),
             // The transactions that it has to wait for may yet mend the rows that have made it fail.
             Err(error) if error.state.is_about_data() => {
-                Vec::from_iter(lock::altered_table(&tree.node, &scope)?.map(|table| (table, mode)))
+                Vec::from_iter(lock::altered_table(&tree.node, &scope)?.map(|table| (table, wanted)))
             }
             _ => Vec::new(),
         };

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_catalog::{TableMode, keys};
+use sql_catalog::keys;
 use sql_types::{Result, SqlState};
 
 use super::claims::MAX_CLAIMS;
 use super::staging::Decision;
-use super::{Attempt, Mark, Transaction};
+use super::{Attempt, ChangeLock, Mark, Transaction};
 use crate::database::{Observation, version_changes};
 use crate::mutant::{Mutant, planted};
 use crate::{Check, Condition, Locker, Obstacle, Priority, Span, Write, conflict, too_large};
@@ -44,7 +44,7 @@ impl Transaction {
         }
         if self.changes_schema() {
             // Only a job has no locks yet.
-            self.take_for_change(self.changed_tables(None, TableMode::ShareUpdateExclusive)).await?;
+            self.take_for_change(self.changed_tables(None, ChangeLock::BetweenWriters)).await?;
         }
         self.store_large_rows().await?;
         self.store_new_sequences()?;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use sql_catalog::{Catalog, TableMode};
+use sql_catalog::{Catalog, Object, TableMode};
 use sql_types::{Oid, Result};
 
 use super::{Mark, Temporary, Transaction};
@@ -25,7 +25,7 @@ pub(super) struct Earlier {
     held: Option<Snapshot>,
     /// The catalog that they have looked things up in, with their footprint.
     pub catalog: Option<Catalog>,
-    /// The tables that it has written, which must stay as they are.
+    /// The tables that it has written, which must stay [alike](is_written_alike).
     pub written: BTreeMap<Oid, Mark>,
     /// The storages whose keys it has locked or relied on, with their tables. Those must stay in use.
     storages: BTreeMap<(Oid, Oid), Mark>,
@@ -91,12 +91,20 @@ impl Transaction {
         let has = |catalog: &Catalog, (table, storage): &(Oid, Oid)| {
             catalog.table(*table).is_ok_and(|table| table.storages().any(|own| own == *storage))
         };
-        let is_same =
-            |id: &Oid| base.object(*id) == other.object(*id) && keys_to(base, *id) == keys_to(other, *id);
-        (written.keys().all(is_same) || planted(Mutant::WrittenTableMayChange))
+        (written.keys().all(|table| is_written_alike(*table, base, other))
+            || planted(Mutant::WrittenTableMayChange))
             && storages.keys().all(|storage| has(other, storage) || !has(base, storage))
             && catalog.as_ref().is_none_or(|catalog| catalog.agrees_with(other))
     }
+}
+
+/// Returns whether the writers of a table would do the same with a later catalog.
+pub(super) fn is_written_alike(table: Oid, earlier: &Catalog, later: &Catalog) -> bool {
+    let is_alike = match (earlier.object(table), later.object(table)) {
+        (Some(Object::Table(a)), Some(Object::Table(b))) => a.is_written_like(b),
+        (a, b) => a == b,
+    };
+    is_alike && keys_to(earlier, table) == keys_to(later, table)
 }
 
 /// Returns the ids of the foreign keys that refer to a table, including those that are being built.

@@ -139,9 +139,10 @@ impl Transaction {
         self.this.is_query = false;
     }
 
-    /// Notes that a write has succeeded. Even if it has read nothing, its table lock vouches for its tables, and an earlier
-    /// statement has confirmed the privileges.
-    pub fn end_write(&mut self) {
+    /// Notes that a write has succeeded, or that a query has found its one row, which may be the transaction's own. Even if
+    /// the statement has not asked the store, its table lock vouches for its tables, and an earlier statement has confirmed
+    /// the privileges.
+    pub fn spare_snapshot(&mut self) {
         self.this.needs_no_snapshot = self.rules.isolation == Isolation::ReadCommitted
             && self.checkpoint.is_some()
             && self.database.latest_catalog().version() == self.this.base.version();

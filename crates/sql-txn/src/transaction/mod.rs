@@ -61,6 +61,7 @@ pub use sequences::CachedValues;
 use sequences::Drawn;
 pub use space::Growth;
 use staging::Staging;
+pub use table_locks::ChangeLock;
 use temporary::Temporary;
 use writes::Writes;
 
@@ -121,6 +122,8 @@ struct Attempt {
     numbers: Option<Range<u64>>,
     /// A timestamp that shows the commits of all who held its locks before.
     locked_at: u64,
+    /// Whether it has locked a table or a row against changes, so that SERIALIZABLE must read at that timestamp.
+    must_see_holders: bool,
     /// Whether the operators of a query or a write are running.
     is_query: bool,
     /// Whether starting over cannot help.
@@ -191,6 +194,7 @@ impl Attempt {
             earlier: Earlier::default(),
             numbers: None,
             locked_at: 0,
+            must_see_holders: false,
             is_query: false,
             is_conflict_final: false,
             is_snapshot_provisional: false,

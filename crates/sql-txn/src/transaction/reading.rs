@@ -127,6 +127,23 @@ impl Transaction {
         self.expect(keys, true).await
     }
 
+    /// Like [`Transaction::expect_present`], but the commit tests nothing.
+    pub async fn skim_keys(&mut self, keys: Vec<Bytes>) -> Result<Vec<bool>> {
+        let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
+        for key in &keys {
+            let known = self.known(key, Mark::LATEST)?;
+            if found.insert(key.clone(), matches!(known, Some(Some(_)))).is_none() && known.is_none() {
+                unknown.push(key.clone());
+            }
+        }
+        self.read_each(unknown.clone(), Mark::LATEST, |position, value| {
+            found.insert(unknown[position].clone(), value.is_some());
+            Ok(true)
+        })
+        .await?;
+        Ok(keys.iter().map(|key| found[key]).collect())
+    }
+
     /// Returns whether each key exists, after all writes so far. It is for keys that are about to be inserted.
     pub async fn expect_absent(&mut self, keys: Vec<Bytes>) -> Result<Vec<bool>> {
         self.expect(keys, false).await
@@ -335,10 +352,21 @@ impl Transaction {
                 && self.present_catalog.is_none()
                 && !planted(Mutant::WaiterKeepsSnapshot)
             {
-                Box::pin(self.refresh(self.this.locked_at)).await?;
+                Box::pin(self.see_holders(snapshot)).await?;
             }
         }
         self.catch_up()
+    }
+
+    /// Moves the snapshot past its locks. If what it has read has changed, it has to start over. But a client that could
+    /// have had a weaker level keeps its snapshot after an advisory or a `KEY SHARE` lock, as in PostgreSQL.
+    async fn see_holders(&mut self, snapshot: u64) -> Result<()> {
+        let may_stay = self.rules.has_weak_neighbours && !self.this.must_see_holders;
+        match self.refresh(self.this.locked_at).await {
+            Err(error) if error.state.is_conflict() && may_stay => self.this.locked_at = snapshot,
+            result => result?,
+        }
+        Ok(())
     }
 
     /// Returns the timestamp of the snapshot, which is taken now if there is none.

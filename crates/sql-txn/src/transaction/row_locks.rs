@@ -26,6 +26,8 @@ pub struct RowLock<'a> {
     pub if_locked: IfLocked,
     /// How many rows it needs.
     pub most: usize,
+    /// Whether its query has a `LIMIT`.
+    pub has_limit: bool,
     /// The snapshot in which it has found them, or an earlier one.
     pub since: u64,
     /// If present, only these columns are needed.
@@ -153,8 +155,9 @@ impl Transaction {
 
     /// Locks the first of some rows that the statement has found, and at least one.
     pub async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock<'_>) -> Result<Vec<Found>> {
-        let RowLock { mode, if_locked, most, since, columns } = lock;
+        let RowLock { mode, if_locked, most, since, columns, .. } = lock;
         let locker = self.locker().0;
+        self.this.must_see_holders |= mode > RowMode::KeyShare;
         // Whether a key needs no call, and else whether the transaction has its own value for it.
         let classify = |transaction: &mut Self, key: &Bytes| {
             let (is_own, holding) =
@@ -171,7 +174,14 @@ impl Transaction {
         if is_known {
             return Ok(vec![Found::Same; count.min(most)]);
         }
-        let (takes, since) = if is_own { (Takes::All, u64::MAX) } else { (Takes::Present, since) };
+        // A row that has changed was locked a moment ago, so a worker may skip it. If the worker locked such rows one by one,
+        // only to find their jobs done, it would never catch up with the other workers.
+        let skips_changed = if_locked == IfLocked::Skip
+            && lock.has_limit
+            && mode > RowMode::KeyShare
+            && self.rules.isolation != Isolation::RepeatableRead;
+        let takes = if skips_changed { Takes::Unchanged } else { Takes::Present };
+        let (takes, since) = if is_own { (Takes::All, u64::MAX) } else { (takes, since) };
         let wish = Wish { if_locked, takes, most, since, ..Wish::new(0, Kind::Row, mode) };
         let Some(rows) = self.take_locks(keys, wish).await? else { return Ok(vec![Found::Busy]) };
         let mut all = Vec::with_capacity(rows.len());
@@ -196,6 +206,8 @@ impl Transaction {
 
     /// Fails unless the statement can go on after a row has changed under it.
     pub async fn check_change(&mut self, key: &[u8], lock: RowLock<'_>) -> Result<()> {
+        // The statement may return the newer row.
+        self.this.must_see_holders = true;
         match self.rules.isolation {
             Isolation::RepeatableRead => Err(self.final_conflict()),
             _ if lock.if_locked == IfLocked::Skip => Ok(()),
@@ -377,8 +389,9 @@ impl Transaction {
     /// Returns the error for a lost lock. Starting over cannot help if that belongs to the session.
     fn final_conflict_unless_own(&mut self) -> Error {
         self.turns.clear();
+        let is_own = self.is_own();
         self.this.is_conflict_final |=
-            self.locker.as_ref().is_some_and(|locker| locker.has_lost(|number| !self.is_own()(number)));
+            self.locker.as_ref().is_some_and(|locker| locker.has_lost(|number| !is_own(number)));
         lost()
     }
 

@@ -47,6 +47,12 @@ impl Transaction {
         self.this.edits.as_ref().map_or(&self.this.base, |edits| &edits.catalog)
     }
 
+    /// Returns its catalog without the transaction's own schema changes. All later commits of others follow that.
+    #[must_use]
+    pub fn unchanged_catalog(&self) -> &Catalog {
+        &self.this.base
+    }
+
     /// Returns the version of its catalog, if that is all that the catalog consists of.
     #[must_use]
     pub fn catalog_version(&self) -> Option<u64> {

@@ -10,9 +10,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sql_catalog::{IfLocked, Object, RowMode, TableMode, keys};
+use sql_catalog::{Catalog, IfLocked, Object, RowMode, TableMode, keys};
 use sql_types::{Oid, Result, SqlState};
 
+use super::earlier::is_written_alike;
 use super::{Isolation, Mark, Transaction};
 use crate::locks::{Kind, Timeouts, Waiter, Wish};
 use crate::mutant::{Mutant, planted};
@@ -22,6 +23,15 @@ use crate::{Span, conflict};
 const PATIENCE: u32 = 50;
 /// The pause after such a try, as a multiple of its wait.
 const PAUSE: u32 = 4;
+
+/// How a schema change locks a table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ChangeLock {
+    /// It keeps writers out, but lets new ones pass while it waits for a long transaction.
+    BetweenWriters,
+    /// It queues for this mode.
+    Queued(TableMode),
+}
 
 /// Returns the keys that a mode takes, in their order, each with its mode in the store.
 fn locks_for(table: Oid, mode: TableMode) -> Vec<(Bytes, RowMode)> {
@@ -160,29 +170,37 @@ impl Transaction {
             self.this.is_snapshot_provisional = true;
         } else if !self.is_weak() && self.present_catalog.is_none() {
             self.this.locked_at = self.database.catalogs().probe().await?.timestamp;
+            self.this.must_see_holders = true;
         }
         Ok(true)
     }
 
-    /// Returns the tables that it has changed after a mark, or at all, with their modes.
-    pub fn changed_tables(&self, after: Option<Mark>, mode: TableMode) -> Vec<(Oid, TableMode)> {
-        let modes = [mode, mode.min(TableMode::ShareRowExclusive)];
-        let groups = self.changed_after(after).into_iter().zip(modes);
-        groups.flat_map(|(tables, mode)| tables.into_iter().map(move |table| (table, mode))).collect()
+    /// Returns the tables that it has changed after a mark, or at all, with the locks that they need if the statement asks
+    /// for this one.
+    pub fn changed_tables(&self, after: Option<Mark>, lock: ChangeLock) -> Vec<(Oid, ChangeLock)> {
+        let [changed, parents] = self.changed_after(after);
+        let catalogs = [&self.this.base, self.catalog()].map(Catalog::untracked);
+        let needed = |table| {
+            let spares_writers = lock < ChangeLock::Queued(TableMode::AccessExclusive)
+                && is_written_alike(table, &catalogs[0], &catalogs[1]);
+            if spares_writers { ChangeLock::Queued(TableMode::ShareUpdateExclusive) } else { lock }
+        };
+        let of_parent = lock.min(ChangeLock::Queued(TableMode::ShareRowExclusive));
+        let parents = parents.into_iter().map(|table| (table, of_parent));
+        changed.into_iter().map(|table| (table, needed(table))).chain(parents).collect()
     }
 
     /// Waits for the transactions that use some tables, and keeps new ones out. Returns whether it has taken a lock for that.
-    /// `SHARE UPDATE EXCLUSIVE` stands for a change that must not hold up writers.
-    pub(super) async fn take_for_change(&mut self, tables: Vec<(Oid, TableMode)>) -> Result<bool> {
+    pub(super) async fn take_for_change(&mut self, tables: Vec<(Oid, ChangeLock)>) -> Result<bool> {
         if !self.rules.has_weak_neighbours || planted(Mutant::SchemaChangeTakesNoLock) {
             return Ok(false);
         }
         let mut is_new = false;
-        for (table, mode) in tables {
-            let taken = match mode {
+        for (table, lock) in tables {
+            let taken = match lock {
                 _ if !self.is_public(table) => None,
-                TableMode::ShareUpdateExclusive => self.take_table_between_writers(table).await?,
-                _ => self.take_table(table, mode, IfLocked::Wait).await?,
+                ChangeLock::BetweenWriters => self.take_table_between_writers(table).await?,
+                ChangeLock::Queued(mode) => self.take_table(table, mode, IfLocked::Wait).await?,
             };
             is_new |= taken == Some(true);
         }
@@ -191,7 +209,7 @@ impl Transaction {
 
     /// Locks tables for a schema change that has run. It fails with a conflict if the statement has to run again, because of
     /// what their users have committed meanwhile.
-    pub async fn lock_for_change(&mut self, tables: Vec<(Oid, TableMode)>) -> Result<()> {
+    pub async fn lock_for_change(&mut self, tables: Vec<(Oid, ChangeLock)>) -> Result<()> {
         if self.take_for_change(tables).await? {
             let now = self.database.catalogs().probe().await?.timestamp;
             self.refresh(now).await?;

@@ -441,6 +441,7 @@ pub fn seeds_for(bug: Bug) -> impl Iterator<Item = u64> {
             | Exec::ChildrenAreNotLocked
             | Exec::UpsertLocksNoRow,
         )
+        | Bug::Schema(Schema::NewConstraintIsSkimmed)
         | Bug::Txn(
             Txn::LostLockIsForgiven
             | Txn::CommitIgnoresSessionLocks

@@ -26,6 +26,7 @@ pub const SCHEDULES: &[fn()] = &[
     rows::serializable_waiter_sees_what_the_holder_has_committed,
     tables::schema_change_waits_for_users,
     tables::writer_notices_schema_change_that_took_no_lock,
+    tables::validation_goes_on_beside_writers_that_know_the_constraint,
     tables::table_lock_stops_writers_of_every_level,
     tables::lost_table_lock_fails_its_transaction,
     advisory::replay_neither_releases_nor_repeats_a_lock,

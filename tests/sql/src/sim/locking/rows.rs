@@ -156,6 +156,23 @@ fn limit_locks_no_more_rows_than_it_returns() {
 }
 
 #[test]
+fn worker_with_an_old_snapshot_skips_finished_jobs_without_locking_them() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        rows(&mut a, "INSERT INTO t SELECT generate_series(4, 200), 0").await;
+        let take = "SELECT id FROM t WHERE n = 0 AND (id > 1 OR pg_advisory_xact_lock(1) IS NOT NULL) ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+        rows(&mut a, "BEGIN; SELECT pg_advisory_xact_lock(1)").await;
+        rows(&mut b, "BEGIN").await;
+        let response =
+            behind(site, (&mut b, take), (&mut a, "UPDATE t SET n = 1 WHERE id < 200; COMMIT")).await;
+        assert_eq!(response, done(&["200", "SELECT 1"]));
+        assert_eq!(
+            rows(&mut a, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE SKIP LOCKED) s").await,
+            ["199"]
+        );
+    });
+}
+
+#[test]
 fn locks_beyond_the_memory_of_the_store_are_staged() {
     with_clients(async |site, [mut a, mut b, _]| {
         site.cluster.state().limits.operations = 16;
@@ -218,6 +235,17 @@ fn cursor_locks_its_rows_as_it_returns_them() {
     with_clients(async |_, [mut a, mut b, _]| {
         rows(&mut a, "BEGIN; DECLARE c CURSOR FOR SELECT id FROM t FOR UPDATE; SAVEPOINT s; FETCH c; ROLLBACK TO s; FETCH c").await;
         assert_eq!(rows(&mut b, "SELECT id FROM t FOR UPDATE SKIP LOCKED").await, ["1", "3"]);
+    });
+}
+
+#[test]
+fn serializable_shows_no_newer_row_beside_an_older_one() {
+    with_clients(async |_, [mut a, mut b, _]| {
+        rows(&mut a, &format!("{FAMILY}; COMMIT")).await;
+        rows(&mut b, "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM t").await;
+        rows(&mut a, "UPDATE t SET n = 1; UPDATE parent SET code = 9 WHERE id = 1").await;
+        let response = b.run("SELECT code FROM parent WHERE id = 1 FOR KEY SHARE SKIP LOCKED", None).await;
+        assert_eq!(response, failed("40001"));
     });
 }
 

@@ -40,6 +40,29 @@ pub fn writer_notices_schema_change_that_took_no_lock() {
     });
 }
 
+pub fn validation_goes_on_beside_writers_that_know_the_constraint() {
+    const ADD: &str = "ALTER TABLE t ADD CONSTRAINT small CHECK (n < 9) NOT VALID";
+    const VALIDATE: &str = "ALTER TABLE t VALIDATE CONSTRAINT small";
+    with_clients(async |_, [mut a, mut b, mut c]| {
+        // This level takes no table lock, so only the commit of the validation can notice its row.
+        rows(&mut a, "SET default_transaction_isolation = serializable").await;
+        rows(&mut b, &format!("BEGIN; {ADD}; {VALIDATE}")).await;
+        rows(&mut a, "INSERT INTO t VALUES (4, 9)").await;
+        assert_eq!(b.run("COMMIT", None).await, failed("40001"));
+
+        rows(&mut b, &format!("DELETE FROM t WHERE id = 4; {ADD}")).await;
+        rows(&mut c, "BEGIN; UPDATE t SET n = 1 WHERE id = 1").await;
+        rows(
+            &mut b,
+            &format!("BEGIN; {VALIDATE}; COMMENT ON TABLE t IS 'valid'; GRANT SELECT ON t TO PUBLIC"),
+        )
+        .await;
+        rows(&mut a, "INSERT INTO t VALUES (4, 8)").await;
+        rows(&mut b, "COMMIT").await;
+        rows(&mut c, "COMMIT").await;
+    });
+}
+
 pub fn table_lock_stops_writers_of_every_level() {
     with_clients(async |site, [mut a, mut b, _]| {
         for level in ["READ COMMITTED", "SERIALIZABLE"] {
@@ -84,6 +107,22 @@ fn writers_pass_a_concurrent_index_that_waits_for_a_long_transaction() {
         };
         assert_eq!(futures_util::future::join(b.run(BUILD, None), writes).await.0, done(&["CREATE INDEX"]));
         assert_eq!(rows(&mut a, "SELECT id FROM t WHERE n IN (1, 30) ORDER BY id").await, ["1", "2"]);
+    });
+}
+
+#[test]
+fn validation_of_a_large_table_waits_for_no_writer_but_revoking_does() {
+    with_clients(async |site, [mut a, mut b, _]| {
+        const VALIDATE: &str = "ALTER TABLE t VALIDATE CONSTRAINT small";
+        rows(&mut a, "INSERT INTO t SELECT id, id / 1100 FROM generate_series(4, 1100) id").await;
+        rows(&mut a, "ALTER TABLE t ADD CONSTRAINT small CHECK (n < 1) NOT VALID; GRANT ALL ON t TO PUBLIC")
+            .await;
+        rows(&mut a, "BEGIN; UPDATE t SET n = -1 WHERE id = 1").await;
+        assert_eq!(b.run(VALIDATE, None).await, failed("23514"));
+        rows(&mut b, "DELETE FROM t WHERE n = 1").await;
+        rows(&mut b, VALIDATE).await;
+        let response = behind(site, (&mut b, "REVOKE UPDATE ON t FROM PUBLIC"), (&mut a, "COMMIT")).await;
+        assert_eq!(response, done(&["REVOKE"]));
     });
 }
 
