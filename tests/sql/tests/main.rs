@@ -24,6 +24,7 @@ mod protocol;
 mod reads;
 mod recovery;
 mod rules;
+mod sample;
 mod schedules;
 mod sequences;
 mod simulation;
