@@ -74,3 +74,31 @@ async fn a_new_gateway_frees_space_on_a_full_disk() {
     );
     connection.rows("DROP TABLE b").await;
 }
+
+#[tokio::test]
+async fn a_large_commit_that_fills_the_disk_leaves_its_table_as_it_was() {
+    if !rustix::process::geteuid().is_root() {
+        return println!("a large commit on a full disk: SKIPPED, needs root");
+    }
+    let mut cluster = Cluster::start(1, Options::default()).await;
+    let disk = SmallDisk::of("400m", &mut cluster, 1).await;
+    let first = Gateway::start(&cluster, &[]).await;
+    let mut connection = first.connect().await;
+    connection
+        .rows(
+            "CREATE TABLE t (id int PRIMARY KEY, s text); INSERT INTO t SELECT generate_series(1, 4000), ''",
+        )
+        .await;
+    let reserve = cluster.node(1).status().await.unwrap().reserve_bytes;
+    let _filler = Filler::fill(&disk.folder, "filler", reserve + (8 << 20)).await;
+    // Values of this size are not compressed.
+    let response = connection.query("UPDATE t SET s = repeat('x', 30000)").await;
+    assert_eq!(response.state(), Some("53100"), "{response:?}");
+    drop(first);
+
+    let gateway = Gateway::start(&cluster, &[]).await;
+    let mut connection = gateway.connect().await;
+    assert_eq!(connection.rows("SELECT count(*), max(s) FROM t").await, ["4000|"]);
+    connection.rows("DELETE FROM t WHERE id = 1").await;
+    connection.rows("DROP TABLE t").await;
+}
