@@ -92,7 +92,7 @@ impl Connection {
     pub async fn copy(&mut self, sql: &str, data: &[u8]) -> Response {
         let mut request = BytesMut::new();
         frontend::query(sql, &mut request).unwrap();
-        for piece in data.chunks(data.len() / 20 + 1) {
+        for piece in data.chunks((data.len() / 20 + 1).min(1 << 16)) {
             frontend::CopyData::new(piece).unwrap().write(&mut request);
         }
         frontend::copy_done(&mut request);

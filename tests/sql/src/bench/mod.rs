@@ -1,5 +1,6 @@
 //! Measures kv-sql on three nodes, and PostgreSQL with two standbys of which one must confirm. The runs alternate.
 
+mod bulk;
 mod pgbench;
 
 use std::net::SocketAddr;
@@ -8,6 +9,8 @@ use std::time::Duration;
 
 use kvcluster::{Client, Scan};
 use sql_catalog::keys;
+use sql_types::Value;
+use sql_types::key::{self, Direction};
 use testing::{Cluster, Options, wait_within};
 
 use self::pgbench::Pgbench;
@@ -33,6 +36,9 @@ pub struct Settings {
     /// Measure the loads of pgbench, on a million accounts, instead of those on the table of sysbench.
     #[arg(long, conflicts_with = "rows")]
     pgbench: bool,
+    /// Measure statements that handle all rows instead, once each, with a gateway of 256 MiB.
+    #[arg(long, conflicts_with = "pgbench")]
+    bulk: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -54,11 +60,24 @@ pub async fn run(settings: &Settings) {
     let (postgres, _standbys) = Postgres::replicated().await;
     let flags = vec!["--memory-bytes=2GiB".to_owned()];
     let cluster = Cluster::start(3, Options { flags, ..Options::default() }).await;
-    let gateway = Gateway::start(&cluster, &[]).await;
+    let memory = if settings.bulk { "--memory-bytes=256MiB" } else { "--memory-bytes=1GiB" };
+    let gateway = Gateway::start(&cluster, &[memory]).await;
     let servers = [gateway.address, postgres.address];
+    let client = Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap();
+    if settings.bulk {
+        println!(
+            "| rows | seconds of | kv-sql | its background work | PostgreSQL | ratio |\n|---|---|---|---|---|---|"
+        );
+        for &rows in &settings.rows {
+            await_tidiness(&client).await;
+            bulk::run(&client, servers, rows).await;
+        }
+        return;
+    }
     if settings.pgbench {
         return run_pgbench(
             &cluster,
+            &client,
             servers.map(|server| Pgbench { server, seconds: settings.seconds }),
             settings.runs,
         )
@@ -77,7 +96,7 @@ pub async fn run(settings: &Settings) {
     }
 }
 
-async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
+async fn run_pgbench(cluster: &Cluster, client: &Client, servers: [Pgbench; 2], runs: u8) {
     let [gateway, postgres] = servers;
     let print = |name: &str, [ours, theirs]: [f64; 2]| {
         println!("| {name} | {ours:.1} | {theirs:.1} | {:.2} |", ours / theirs)
@@ -86,10 +105,7 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
     gateway.time("ALTER DATABASE postgres SET kv.minimum_isolation = 'read committed'").await;
     print("`-i -s 10`, seconds", servers.map(Pgbench::initialize));
     // The primary key has replaced all rows. Deleting the old ones would slow down both servers.
-    let client = Client::connect([cluster.nodes[0].client_address().to_string()]).await.unwrap();
-    let is_tidy =
-        async || client.scan(&Scan::prefix(keys::JOBS)).await.unwrap().rows.is_empty().then_some(());
-    wait_within(Duration::from_secs(600), "the old rows are deleted", is_tidy).await;
+    await_tidiness(client).await;
     for flags in ["-S -c 64 -M prepared", "-S -c 64 -M simple", "-N -c 16 -M prepared", "-c 16 -M prepared"] {
         print(&format!("`{flags}`"), medians(runs, servers, |server| server.rate(flags)));
     }
@@ -97,6 +113,12 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
     print("the same, serializable", [ours[0], theirs[0]]);
     print("of which fail, %", [ours[1], theirs[1]]);
     print("a queue with `SKIP LOCKED`, 32 workers", medians(runs, servers, Pgbench::queue_rate));
+
+    split_pgbench(cluster, client, gateway.server).await;
+    print(
+        "`-c 16 -M prepared`, on 16 ranges",
+        medians(runs, servers, |server| server.rate("-c 16 -M prepared")),
+    );
 
     let update = "UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid <= 100000";
     print("`UPDATE` of 100,000 rows, seconds", [gateway.time(update).await, postgres.time(update).await]);
@@ -112,6 +134,31 @@ async fn run_pgbench(cluster: &Cluster, servers: [Pgbench; 2], runs: u8) {
         "\n64 writers to one group of a view: {with:.0}; without the view: {without:.0}; ratio {:.2}",
         with / without
     );
+}
+
+/// Gives each small table of pgbench a range, and the accounts twelve. The catalog keeps the first.
+async fn split_pgbench(cluster: &Cluster, client: &Client, gateway: SocketAddr) {
+    let mut connection = Connection::open(gateway).await.unwrap();
+    for (table, ranges) in [("accounts", 12), ("branches", 1), ("history", 1), ("tellers", 1)] {
+        let id = connection.rows(&format!("SELECT 'pgbench_{table}'::regclass::oid")).await.remove(0);
+        let prefix = keys::table_prefix(id.parse().unwrap());
+        let last =
+            client.scan(&Scan::prefix(prefix.clone()).reverse().limit(1)).await.unwrap().rows.remove(0).key;
+        cluster.split(prefix).await;
+        for part in 1..ranges {
+            let mut start = keys::storage_prefix_of(&last).unwrap().to_vec();
+            key::write(&Value::Int(part * pgbench::ACCOUNTS / ranges), Direction::default(), &mut start);
+            cluster.split(start).await;
+        }
+    }
+}
+
+/// Waits until old rows are deleted, and staged commits are resolved.
+async fn await_tidiness(client: &Client) {
+    for prefix in [keys::JOBS, keys::OWNERS] {
+        let is_tidy = async || client.scan(&Scan::prefix(prefix)).await.ok()?.rows.is_empty().then_some(());
+        wait_within(Duration::from_hours(1), "the background work has ended", is_tidy).await;
+    }
 }
 
 async fn grow(server: SocketAddr, loaded: u32, rows: u32) {

@@ -10,7 +10,8 @@ use super::{number_after, output};
 use crate::Connection;
 use crate::postgres::program;
 
-/// A million accounts.
+pub const ACCOUNTS: i64 = 1_000_000;
+/// The scale that has so many.
 const SCALE: &str = "10";
 /// The script of `-N`, for 16 clients that each have their own accounts. Two that share one may fail each other.
 const SEPARATE_UPDATES: &str = r"
