@@ -4,7 +4,8 @@ use std::error::Error;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use e2e::kube::{KvCluster, LocalKube, Namespace, scene};
+use e2e::kube::{KvCluster, LocalKube, Namespace, Operator, image, scene, scene_of_release};
+use serde_json::json;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
@@ -18,7 +19,7 @@ const BALANCES: &str = "SELECT count(DISTINCT total), min(total) IS NOT NULL FRO
 /// How to reach the gateways.
 pub struct Sql {
     uri: String,
-    authority: NamedTempFile,
+    authority: Option<NamedTempFile>,
     /// The address of the Service, whose name this machine cannot resolve.
     address: String,
 }
@@ -29,14 +30,18 @@ impl Sql {
         Self::from_secret(namespace, "secret/kv-sql").await
     }
 
+    /// The same for gateways of the last release, whose Secret has no authority.
+    async fn of_release(namespace: &Namespace) -> Result<Self, Box<dyn Error>> {
+        let uri = entry(namespace, "secret/kv-sql", "uri").await?;
+        let mut sql = Self { uri, authority: None, address: String::new() };
+        sql.resolve(namespace).await?;
+        Ok(sql)
+    }
+
     async fn from_secret(namespace: &Namespace, secret: &str) -> Result<Self, Box<dyn Error>> {
-        let entry = async |name: &str| {
-            let content = format!("go-template={{{{index .data {name:?} | base64decode}}}}");
-            namespace.kubectl(&["get", secret, "-o", &content]).await
-        };
-        let mut sql =
-            Self { uri: entry("uri").await?, authority: NamedTempFile::new()?, address: String::new() };
-        std::fs::write(&sql.authority, entry("ca.crt").await?)?;
+        let (uri, authority) = (entry(namespace, secret, "uri").await?, NamedTempFile::new()?);
+        std::fs::write(&authority, entry(namespace, secret, "ca.crt").await?)?;
+        let mut sql = Self { uri, authority: Some(authority), address: String::new() };
         sql.resolve(namespace).await?;
         Ok(sql)
     }
@@ -51,7 +56,8 @@ impl Sql {
     fn start(&self, program: &str, arguments: &[&str]) -> Child {
         let mut command = Command::new(Path::new(&std::env::var("POSTGRES_BIN").unwrap()).join(program));
         command.args(arguments).arg(&self.uri).kill_on_drop(true);
-        command.env("PGHOSTADDR", &self.address).env("PGSSLROOTCERT", self.authority.path());
+        command.env("PGHOSTADDR", &self.address);
+        command.envs(self.authority.as_ref().map(|authority| ("PGSSLROOTCERT", authority.path())));
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
@@ -77,6 +83,11 @@ impl Sql {
         }
         assert_running(pgbench);
     }
+}
+
+async fn entry(namespace: &Namespace, secret: &str, name: &str) -> Result<String, Box<dyn Error>> {
+    let content = format!("go-template={{{{index .data {name:?} | base64decode}}}}");
+    Ok(namespace.kubectl(&["get", secret, "-o", &content]).await?)
 }
 
 fn succeeded(output: Output) -> String {
@@ -148,6 +159,37 @@ async fn pgbench_keeps_its_balances_through_builds_scaling_and_kills() {
         cluster.wait("condition=Ready", 120).await?;
         sql.resolve(namespace).await?;
         assert_eq!(sql.query(BALANCES).await, "1|t");
+        Ok(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn released_gateways_are_upgraded_under_load() {
+    scene_of_release("sql-from-release", async |namespace| -> Ended {
+        let cluster = KvCluster::released(namespace, "sql: {}\naccess: Enforced\ntls: {mode: Required}").await?;
+        let sql = Sql::of_release(namespace).await?;
+        succeeded(sql.start("pgbench", &["--initialize"]).wait_with_output().await?);
+        let mut pgbench = sql.pgbench();
+        sql.progress(&mut pgbench).await;
+
+        Operator::install(&[]).await?;
+        // The released operator does not have this condition.
+        cluster.wait("condition=Open=False", 120).await?;
+        cluster.wait("condition=Ready", 120).await?;
+        let old = gateways(namespace).await;
+        cluster.patch(&json!({ "spec": { "image": image("kv-node") } }).to_string()).await?;
+        for pod in old {
+            namespace.wait(&format!("pod/{pod}"), "delete", 400).await?;
+        }
+        cluster.wait("condition=Ready", 300).await?;
+        sql.progress(&mut pgbench).await;
+        assert_undisturbed(pgbench).await;
+
+        let sql = Sql::of(namespace).await?;
+        sql.query("CREATE MATERIALIZED VIEW totals AS SELECT bid, sum(abalance) AS total FROM pgbench_accounts GROUP BY bid").await;
+        assert_eq!(sql.query(BALANCES).await, "1|t");
+        assert_eq!(sql.query("UPDATE pgbench_accounts SET filler = 'staged'").await, "UPDATE 100000");
         Ok(())
     })
     .await;
